@@ -1,7 +1,10 @@
-"""`python -m chaosblink.clients SPEC.json`: run all paths of a spec until told to stop.
+"""`python -m chaosblink.clients SPEC.json`: the child process that runs the clients during one fault experiment.
 
-Stops at SIGTERM or SIGINT, when a pipe on stdin is closed, or when the parent is gone; open operations are finished
-within their deadlines first. Prints one JSON line a second:
+The spec lists paths. A path is one kind of client of one store, such as `etcd/fresh`. Each gets a prober, which sends
+its operations and records them in the history. A patient path waits for every answer, and the others have a deadline.
+
+The process stops at SIGTERM or SIGINT, when a pipe on stdin is closed, or when the parent is gone. It first lets open
+operations finish within their deadlines. Once a second, it prints the counts so far for its parent:
 {"path": {"ok": n, "fail": n, "unknown": n, "due": n}, ...}.
 """
 
@@ -26,9 +29,11 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.child_process import quieten, take_precedence, watch
 
 FLUSH_S = 0.2
-"""At most this much of a history is lost when the process is killed."""
+"""Seconds between two writes of the history. At most this much is lost when the process is killed."""
 _HEAD_START_NS = 200_000_000
-"""For the paths to connect. An operation that fails without a token would delay the first clean window."""
+"""Time for the clients to connect and log in. An early failure would delay the fault, which awaits normal service."""
+_STARTS_SPREAD_NS = 10_000_000
+"""The paths start within this time, so that those with equal intervals are not always due at the same instant."""
 
 
 async def run(spec: Spec) -> None:
@@ -36,28 +41,37 @@ async def run(spec: Spec) -> None:
     stopping = asyncio.Event()
     quieten(asyncio.get_running_loop())
     recorder = Recorder(File(spec.folder), [path.path for path in spec.paths])
-    follows = follow(spec.book, partial(update_instances, spec.instances))
-    prefix = f"{time.monotonic_ns() // 1_000_000:x}"
-    probers = [
-        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix, most_open)
-        for path, most_open in (budget.fitted(spec, each) for each in spec.paths)
+    probers = _probers(spec, recorder)
+    background_tasks = [
+        asyncio.create_task(watch(stopping)),  # sets `stopping` at a signal, or when the parent is gone
+        asyncio.create_task(watchdog(recorder)),  # records when this process itself is late
+        asyncio.create_task(_print_status(recorder)),
+        asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances))),  # servers' new addresses
     ]
-    chores = [
-        asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _print_status(recorder), follows)
-    ]
-    # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.
-    begin = time.monotonic_ns() + _HEAD_START_NS
-    spread = 10_000_000 // max(1, len(probers))
+    first_start_ns = time.monotonic_ns() + _HEAD_START_NS
+    starts_apart_ns = _STARTS_SPREAD_NS // max(1, len(probers))
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):
-            group.create_task(prober.run(begin + number * spread, stopping))
-        flushing = group.create_task(_flush(recorder))  # its error ends the process, so that the run notices
-        await stopping.wait()  # also without a path: a round takes an early end for a crash
+            group.create_task(prober.run(first_start_ns + number * starts_apart_ns, stopping))
+        flushing = group.create_task(_flush(recorder))  # its error ends the process, so that the parent notices
+        await stopping.wait()  # even with no path to run, because the parent takes an early exit for a crash
         flushing.cancel()
-    for chore in chores:
-        chore.cancel()
+    for task in background_tasks:
+        task.cancel()
     recorder.flush()
     _print(recorder.status())
+
+
+def _probers(spec: Spec, recorder: Recorder) -> list[Prober]:
+    """Return a prober for each path, limited to its share of the connections that its store allows us."""
+    id_prefix = f"{time.monotonic_ns() // 1_000_000:x}"  # the start time tells our ids from other processes'
+    probers = []
+    for requested in spec.paths:
+        path, most_open = budget.fitted(spec, requested)
+        prober_class = PatientProber if path.patient else Prober
+        client = path_of(spec, path)
+        probers.append(prober_class(path, client, recorder, id_prefix, most_open))
+    return probers
 
 
 async def _flush(recorder: Recorder) -> None:
@@ -87,15 +101,15 @@ def main() -> int:
     try:
         spec = read_spec(File(sys.argv[1]))
         for path in spec.paths:
-            path_of(spec, path)
+            path_of(spec, path)  # builds the client only to see that the spec has all that it needs
     except (OSError, ValueError, TypeError, KeyError, PlatformError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
-    if any(path.loaded for path in spec.paths):  # each open request has a socket
-        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    with stores.guarded(spec, (store_of(path.path) for path in spec.paths)):
-        take_precedence()
+    if any(path.loaded for path in spec.paths):  # a load that the user has set may need very many sockets
+        _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+    with stores.protect_servers(spec, (store_of(path.path) for path in spec.paths)):
+        take_precedence()  # over the servers, so that our own delays do not look like theirs
         uvloop.run(run(spec))
     return 0
 

@@ -1,4 +1,8 @@
-"""Follows the file in which a run keeps the current instances, because a server may come back at another address."""
+"""Keeps the clients' and the observer's lists of servers up to date, because a server may return at another address.
+
+The process that runs the experiment keeps the current servers (instances) in a JSON file, the address book. Its child
+processes watch that file with `follow`.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +22,16 @@ def read_book(path: Path) -> list[Instance]:
 
 
 def update_instances(known: list[Instance], now: list[Instance]) -> None:
-    """Update `known` in place to the current instances, followed by the earlier ones.
+    """Update `known` in place: first the instances as they are `now`, then their outdated entries.
 
-    An answer may still mention the address of a deleted pod, which must be resolved to a name. `current` omits the
-    earlier ones.
+    The outdated entries stay, because an answer may still mention a deleted pod's address, and we need its name.
     """
-    earlier = [each for each in known if each not in now]
-    known[:] = [*now, *earlier]
+    outdated = [instance for instance in known if instance not in now]
+    known[:] = [*now, *outdated]
 
 
 def current(known: list[Instance], component: str) -> list[Instance]:
-    """Return a component's current instances: the first of each name."""
+    """Return a component's instances without their outdated entries, which `update_instances` has put last."""
     by_name: dict[str, Instance] = {}
     for each in known:
         if each.component == component:
@@ -38,12 +41,12 @@ def current(known: list[Instance], component: str) -> list[Instance]:
 
 async def follow(book: str, update: Callable[[list[Instance]], None]) -> None:
     """Call `update` with the current instances whenever the address book changes; without a book, never."""
-    seen = 0
+    last_modified_ns = 0
     while book:
         await asyncio.sleep(LOOK_EVERY_S)
         path = Path(book)
-        changed = path.stat().st_mtime_ns
-        if changed != seen:
-            seen = changed
+        modified_ns = path.stat().st_mtime_ns
+        if modified_ns != last_modified_ns:
+            last_modified_ns = modified_ns
             update(read_book(path))
     await asyncio.Future()  # until cancelled

@@ -1,8 +1,8 @@
-"""Typical applications that run beside the probers: `python -m chaosblink.clients.applications SPEC.json`.
+"""`python -m chaosblink.clients.applications SPEC.json`: shows how ordinary applications get through a fault.
 
-Each writes four times a second through the stock client of its protocol, with that client's own defaults. After an
-error it backs off and retries with the same client; it is never restarted. Each write is one line of
-`applications.jsonl`.
+This child process runs beside our own measuring clients. Each application uses a stock client, which is a usual client
+library with its default settings, and writes four times a second. After an error it backs off and retries with the same
+client; it is never restarted. Each write is one line of `applications.jsonl`, under a path named STORE/LIBRARY.
 """
 
 from __future__ import annotations
@@ -36,16 +36,24 @@ LONGEST_PAUSE_S = 1.0
 
 
 def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
-    """Return the applications that the platform's stores and accounts allow, by their paths."""
-    every = [stores.of(spec, name) for name in stores.written_to(spec)]
-    paths = [PathSpec(f"{store.name}/{kind}", 0, 0) for store in every for kind in store.stock_clients]
-    return {_marked(spec, path.path): partial(client, path.path) for path in allowed(spec, paths)}
+    """Return a function that connects each stock client, by its path. Those that the accounts forbid are left out."""
+    all_stores = [stores.of(spec, name) for name in stores.written_to(spec)]
+    paths = [
+        PathSpec(f"{store.name}/{library}", interval_ms=0, deadline_ms=0)  # `allowed` needs only the name
+        for store in all_stores
+        for library in store.stock_clients
+    ]
+    return {_mark_if_unused(spec, path.path): partial(client, path.path) for path in allowed(spec, paths)}
 
 
-def _marked(spec: Spec, path: str) -> str:
-    """Mark the path of a library that the user's applications do not use. `a+b` is one way to use the library `a`."""
-    named = spec.services.get(store_of(path).partition("-")[0], Service()).value(LIBRARIES)
-    return path + UNUSED if named and kind_of(path).partition("+")[0].lower() not in named.split(",") else path
+def _mark_if_unused(spec: Spec, path: str) -> str:
+    """Add a suffix to a path if the user lists the libraries of their applications, and this one is not among them."""
+    component = store_of(path).partition("-")[0]  # without a shard's number
+    users_libraries = spec.services.get(component, Service()).value(LIBRARIES)
+    library = kind_of(path).partition("+")[0].lower()  # `a+b` is one way to use the library `a`
+    if users_libraries and library not in users_libraries.split(","):
+        return path + UNUSED
+    return path
 
 
 def client(path: str, spec: Spec) -> Write:
@@ -60,32 +68,49 @@ def work(
     stopping: threading.Event,
     waiting: dict[str, int] | None = None,
 ) -> None:
-    """Write sequentially until `stopping` is set, and record each write. `waiting` has its start while it runs."""
-    number = failed = 0
+    """Be one application: write until `stopping` is set, and record each write under the path `name`.
+
+    During a write, `waiting[name]` has its start, so that the caller can record a write that never returns.
+    """
+    number = 0
+    failures_in_a_row = 0
     waiting = {} if waiting is None else waiting
-    while not stopping.wait(pause(failed)):
+    while not stopping.wait(pause(failures_in_a_row)):
         number += 1
         start = waiting[name] = time.monotonic_ns()
         try:
             result = write()
-            reason, failed = "", 0
-        except Exception as error:  # an application would get any of these; the message may quote values
-            result, reason, failed = None, type(error).__name__, failed + 1
+            reason = ""
+            failures_in_a_row = 0
+        except Exception as error:  # an application would get any of these
+            result = None
+            reason = type(error).__name__  # not the message, which may quote values
+            failures_in_a_row += 1
         del waiting[name]
         outcome: Outcome = "fail" if reason else "ok"
         end = time.monotonic_ns()
-        server, stored = result if isinstance(result, Acknowledged) else ("", "")
-        record(Operation(name, "write", stored or f"{name}-{number}", start, start, end, outcome, reason, server))
+        server, stored_id = result if isinstance(result, Acknowledged) else ("", "")
+        write_id = stored_id or f"{name}-{number}"
+        operation = Operation(
+            name, "write", write_id, due=start, start=start, end=end, outcome=outcome, reason=reason, server=server
+        )
+        record(operation)
 
 
-def pause(failed: int) -> float:
+def pause(failures_in_a_row: int) -> float:
     """Return the seconds until the next write: a random wait whose limit doubles with each consecutive failure."""
-    return random.uniform(EVERY_S, min(EVERY_S * 2 ** min(failed, 8), LONGEST_PAUSE_S)) if failed else EVERY_S
+    if not failures_in_a_row:
+        return EVERY_S
+    doublings = min(failures_in_a_row, 8)  # keeps the power small during a long outage
+    longest_s = min(EVERY_S * 2**doublings, LONGEST_PAUSE_S)
+    return random.uniform(EVERY_S, longest_s)
 
 
 async def run(spec: Spec) -> None:
     """Run every application until this process is told to stop. Writes that still wait then are recorded too."""
-    over, stopping, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
+    told_to_stop = asyncio.Event()
+    stop_threads = threading.Event()
+    loop = asyncio.get_running_loop()
     clients = clients_of(spec)
     recorder = Recorder(Path(spec.folder), list(clients), APPLICATIONS)
     waiting: dict[str, int] = {}
@@ -94,28 +119,31 @@ async def run(spec: Spec) -> None:
         loop.call_soon_threadsafe(recorder.operation, operation)
 
     for name, connect in clients.items():
-        arguments = (name, await asyncio.to_thread(connect, spec), record, stopping, waiting)
-        threading.Thread(target=work, args=arguments, daemon=True).start()
-    watching = asyncio.create_task(watch(over))
-    following = asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances)))
-    while not over.is_set():
+        write = await asyncio.to_thread(connect, spec)
+        threading.Thread(target=work, args=(name, write, record, stop_threads, waiting), daemon=True).start()
+    signal_watcher = asyncio.create_task(watch(told_to_stop))
+    address_follower = asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances)))
+    while not told_to_stop.is_set():
         recorder.flush()
         print(recorder.status(), flush=True)
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(over.wait(), 1)
-    stopping.set()
-    watching.cancel()
-    following.cancel()
+            await asyncio.wait_for(told_to_stop.wait(), 1)
+    stop_threads.set()
+    signal_watcher.cancel()
+    address_follower.cancel()
     for name, start in waiting.copy().items():
         end = time.monotonic_ns()
-        recorder.operation(Operation(name, "write", f"{name}-last", start, start, end, "unknown", UNANSWERED))
+        unanswered = Operation(
+            name, "write", f"{name}-last", due=start, start=start, end=end, outcome="unknown", reason=UNANSWERED
+        )
+        recorder.operation(unanswered)
     recorder.flush()
 
 
 def main() -> None:
     """Run the applications of a spec; a write that hangs does not keep the process alive."""
     spec = read_spec(Path(sys.argv[1]))
-    with stores.guarded(spec, stores.written_to(spec)):
+    with stores.protect_servers(spec, stores.written_to(spec)):
         asyncio.run(run(spec))
     os._exit(0)
 

@@ -1,7 +1,11 @@
 """Keeps our clients within a store's `connection_budget`, so that they do not use up the server's connections.
 
-A few clients need a fixed number. The pool of the persistent path gets at most a quarter of the rest, and the paths
-that open a connection for each operation share what remains.
+A client process calls `fitted` for each of its paths, which are the kinds of client of each store. The budget goes to:
+
+1. the few clients that always need the same number (`FIXED`);
+2. the `persistent` path, whose pool gets at most a quarter of the rest;
+3. the patient paths, which wait for every answer and keep the connections that they ask for;
+4. the paths that open a connection for each operation, which share what remains equally.
 """
 
 from __future__ import annotations
@@ -15,27 +19,42 @@ from chaosblink.history import kind_of, store_of
 from chaosblink.instances import Service
 
 FIXED = 13
-"""Connections of the clients that need only a few: stock clients, direct writers, observer and clean-up."""
+"""Connections for the sample applications, the writers that bypass the service, the observer and the clean-up."""
 
 
 def of(spec: Spec, store: str) -> int:
     """Return the most connections that our clients hold at one address of a store; 0 if it has no budget."""
-    name = store.partition("-")[0]
-    usual = components.KNOWN[name].entry.usual_budget if name in components.KNOWN else 0
-    return usual and int(spec.services.get(name, Service()).value(CONNECTION_BUDGET) or usual)
+    component = _component_of(store)
+    if component not in components.KNOWN:
+        return 0
+    default = components.KNOWN[component].entry.usual_budget
+    if not default:
+        return 0
+    users_budget = spec.services.get(component, Service()).value(CONNECTION_BUDGET)
+    return int(users_budget or default)
 
 
 def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
-    """Return a path whose pool fits the budget, and how many of its operations may be open; 0 for any number."""
-    if path.patient or not (budget := of(spec, store := store_of(path.path))):
+    """Return the path with a pool that fits the budget, and how many of its operations may be open; 0 for no limit."""
+    if path.patient:
         return path, 0
-    pool = min(path.connections, (budget - FIXED) // 4)
+    store = store_of(path.path)
+    budget = of(spec, store)
+    if not budget:
+        return path, 0
+    pool_size = min(path.connections, (budget - FIXED) // 4)
     if kind_of(path.path) == "persistent":
-        return replace(path, connections=pool), 0
-    if components.KNOWN[store.partition("-")[0]].entry.counts_connections:
+        return replace(path, connections=pool_size), 0
+    writers_limit_themselves = components.KNOWN[_component_of(store)].entry.counts_connections
+    if writers_limit_themselves:
         return path, 0
-    same_store = [each for each in spec.paths if store_of(each.path) == store]
-    remaining = budget - FIXED - pool - sum(each.connections for each in same_store if each.patient)
-    return path, max(
-        1, remaining // sum(not each.patient and kind_of(each.path) != "persistent" for each in same_store)
-    )
+    stores_paths = [other for other in spec.paths if store_of(other.path) == store]
+    patient_connections = sum(other.connections for other in stores_paths if other.patient)
+    unpooled_paths = [other for other in stores_paths if not other.patient and kind_of(other.path) != "persistent"]
+    remaining = budget - FIXED - pool_size - patient_connections
+    return path, max(1, remaining // len(unpooled_paths))
+
+
+def _component_of(store: str) -> str:
+    """Return a store's name without the number of its shard: `cache` for `cache-2`."""
+    return store.partition("-")[0]

@@ -1,4 +1,8 @@
-"""What all clients share: an operation in flight, the choice of an address, and a pool of kept connections."""
+"""The building blocks of a product's clients: their interface, an operation in flight, and a connection pool.
+
+A `Path` is one kind of client of one store, like a Jepsen client. The prober (`prober.py`) calls it at a fixed rate,
+with an `Attempt` for each operation, and records the outcome as `ok`, `fail` (certainly no effect) or `unknown`.
+"""
 
 from __future__ import annotations
 
@@ -14,28 +18,36 @@ from chaosblink.history import Outcome
 
 @dataclass(slots=True)
 class Attempt:
-    """One operation. A path sets `sent` before the first byte that could have an effect leaves this process.
-
-    `abort` (set by a path whose client cannot be cancelled) makes the pending call fail soon; without it the prober
-    cancels the task. `warning` is a warning that the server sent with its success; any warning makes the outcome
-    unknown. `step` names the current request of an operation with several, and appears in the reason if it fails.
-    """
+    """One operation in flight. The prober creates it, and the client fills in what happens."""
 
     id: str
+    """The unique value that a write stores."""
     due: int
+    """When it should have started, in monotonic ns."""
     start: int
+    """When it did start, in monotonic ns."""
     deadline_s: float
     sent: bool = False
+    """The client sets it before the first byte that could have an effect leaves this process."""
     server: str = ""
+    """The server that answered, if the client can tell."""
     warning: str = ""
+    """A warning that the server sent with its success. Any warning makes the outcome unknown."""
     step: str = ""
+    """The current request of an operation that has several. It appears in the reason for a failure."""
     abort: Callable[[], None] | None = None
+    """Makes the pending call fail soon. A client sets it if its task must not be cancelled at the deadline."""
     recorded: bool = False
+    """Whether the prober has written the outcome to the history."""
     said: str = ""
-    """The error in the server's own words. The report quotes it, so a path removes its secrets with `quotes.safe`."""
+    """The error in the server's own words. The report quotes it, so a client removes its secrets with `quotes.safe`."""
 
     def __setattr__(self, name: str, value: object) -> None:
-        """Refuse to send an operation that was recorded as never sent: a library may swallow its cancellation."""
+        """Stop a client from sending an operation that the history already has as never sent.
+
+        At the deadline, the prober records an unsent operation as failed, and cancels its task. A library may swallow
+        that cancellation and go on. The client then gets Refused when it sets `sent`, so the history stays true.
+        """
         if name == "sent" and value and getattr(self, "recorded", False) and not self.sent:
             raise Refused("deadline-before-sending")
         object.__setattr__(self, name, value)
@@ -46,7 +58,7 @@ class Refused(Exception):
 
 
 class Path(Protocol):
-    """A client and its route, as the prober drives it. A subclass may leave out `open` and `close`."""
+    """One kind of client of one store, as the prober drives it. A subclass may leave out `open` and `close`."""
 
     op: str
     """What an operation does, for the history: `insert`, `kv-write`, `rpush`, `login`."""
@@ -87,8 +99,8 @@ def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) ->
 def turns(addresses: str) -> Iterator[list[str]]:
     """Yield the addresses of `a,b` (libpq's notation) forever, with a different one first each time.
 
-    A client tries them in order until one accepts. The rotation spreads new connections over all entrances, so that
-    each carries traffic when one of them dies.
+    A client takes one list for each new connection, and tries it in order. The rotation spreads the connections over
+    all addresses, so that each carries traffic when one of them dies.
     """
     every = [address for address in addresses.split(",") if address]
     if not every:
@@ -113,38 +125,43 @@ class Kept(Generic[C]):
     def __init__(self, connect: Callable[[], Awaitable[C]], limit: int, apart_s: float = 0, full: bool = False) -> None:
         """`connect` opens one connection or raises.
 
-        `apart_s` is for a server whose logins are expensive. After a failure, attempts start at random intervals of
-        about this many seconds, so that clients do not overload a server that has just returned. An attempt continues
-        even if its operation times out, and the next operation uses it. An outage is then measured to within 1.5 times
-        `apart_s`.
+        `apart_s` is for a server whose logins are expensive. After a failure, connects start at random intervals of
+        about this many seconds, so that we do not overload a server that has just returned. An outage may then seem
+        longer by up to 1.5 times `apart_s`.
 
         A `full` pool opens all its connections and uses them in turn, even if one would be enough.
         """
-        self._connect, self._full = connect, full
-        self._apart_s, self._failed, self._connect_lock = apart_s, False, asyncio.Lock()
+        self._connect = connect
+        self._apart_s = apart_s
+        self._uses_all = full
+        self._last_connect_failed = False
+        self._backoff_lock = asyncio.Lock()
         self._idle: list[C] = []
-        self._free = limit
+        self._unopened = limit
+        """How many more connections the pool may open."""
         self._waiters: list[asyncio.Future[None]] = []
 
     async def take(self) -> C:
         """Return a connection for one operation; the caller then calls `give`, or `drop` if it broke."""
-        while not self._idle and not self._free:
-            turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._waiters.append(turn)
+        while not self._idle and not self._unopened:
+            wakeup: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+            self._waiters.append(wakeup)
             try:
-                await turn
+                await wakeup
             except asyncio.CancelledError:
-                if turn.done() and not turn.cancelled():
+                if wakeup.done() and not wakeup.cancelled():  # woken and cancelled at once: pass the wake-up on
                     self._wake_newest()
                 raise
-        if self._idle and not (self._full and self._free):
-            return self._idle.pop(0 if self._full else -1)
-        self._free -= 1
+        still_filling = self._uses_all and self._unopened
+        if self._idle and not still_filling:
+            return self._idle.pop(0 if self._uses_all else -1)  # the least recently used one, or the most
+        self._unopened -= 1
         connecting = asyncio.ensure_future(self._try_to_connect())
         try:
             return await asyncio.shield(connecting)
         except asyncio.CancelledError:
-            connecting.add_done_callback(self._connected_late)
+            # The operation has timed out. An expensive login goes on, and the next operation gets the connection.
+            connecting.add_done_callback(self._adopt_late_connection)
             if not self._apart_s:
                 connecting.cancel()
             raise
@@ -159,36 +176,39 @@ class Kept(Generic[C]):
 
     def drop(self) -> None:
         """Make room for a new connection in place of a broken one (which the caller closes)."""
-        self._free += 1
+        self._unopened += 1
         self._wake_newest()
 
     def idle(self) -> list[C]:
         """Remove and return all idle connections, so that the caller can close them."""
-        out, self._idle = self._idle, []
-        self._free += len(out)
-        return out
+        connections = self._idle
+        self._idle = []
+        self._unopened += len(connections)
+        return connections
 
-    def _connected_late(self, connecting: asyncio.Future[C]) -> None:
+    def _adopt_late_connection(self, connecting: asyncio.Future[C]) -> None:
+        """Take the result of a connect whose operation has given up on it."""
         if connecting.cancelled() or connecting.exception():
             self.drop()
         else:
             self.give(connecting.result())
 
     async def _try_to_connect(self) -> C:
-        async with self._connect_lock:
-            if self._failed and self._apart_s:
+        """Open a connection. After a failure, the callers back off one after the other, which spaces their logins."""
+        async with self._backoff_lock:
+            if self._last_connect_failed and self._apart_s:
                 await asyncio.sleep(self._apart_s * random.uniform(0.5, 1.5))
         try:
             connection = await self._connect()
         except BaseException:
-            self._failed = True
+            self._last_connect_failed = True
             raise
-        self._failed = False
+        self._last_connect_failed = False
         return connection
 
     def _wake_newest(self) -> None:
         while self._waiters:
-            turn = self._waiters.pop()
-            if not turn.done():
-                turn.set_result(None)
+            wakeup = self._waiters.pop()
+            if not wakeup.done():
+                wakeup.set_result(None)
                 return

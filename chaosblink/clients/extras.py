@@ -1,6 +1,7 @@
-"""The hooks through which a platform (a `Target`) adds its own clients, preparations and evidence to each round.
+"""The hooks through which a platform adds its own clients, preparations and evidence to each round.
 
-A plug-in subclasses `Extras`, and returns it from its target's method `extras`. The defaults add nothing.
+A round is one execution of a fault experiment, and the `Target` is the running platform under test. A plug-in
+subclasses `Extras`, and returns it from its target's method `extras`. The defaults add nothing.
 """
 
 from __future__ import annotations
@@ -19,19 +20,19 @@ from chaosblink.recording.files import METRICS
 
 
 class Extras:
-    """The round of a platform that offers only its description."""
+    """The default hooks, for a platform that only lists its servers and how to reach them."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
 
     @cached_property
     def servers_move(self) -> bool:
-        """Whether a server may come back at another address, so that the clients need an address book."""
+        """Whether a server may come back at another address, so that the clients must watch for new addresses."""
         return True
 
     @cached_property
     def secrets(self) -> str:
-        """The folder with the secrets of components that have no service, one file each."""
+        """The folder with one file for each secret of the components that `services` does not describe."""
         return ""
 
     @cached_property
@@ -40,26 +41,26 @@ class Extras:
         return ""
 
     def background(self) -> list[str]:
-        """Return the components whose roles matter only while they are under fault."""
+        """Return the components that need to be polled for their roles only rarely, unless a fault hits them."""
         return []
 
     def cores_under_load(self) -> float:
-        """Return the cores of the reference machine that the platform needs for the usual load of arriving people.
+        """Return the CPU cores that the platform needs for the default rate of logins, on our reference machine.
 
-        With 0, people arrive at a rate only if the user sets a load.
+        With 0, logins are generated at a fixed rate only if the user sets one.
         """
         return 0.0
 
     def services(self) -> Services:
-        """Return the description's services, with whatever only the clients need."""
+        """Return the address and account of each component. A subclass may add what only the clients need."""
         return self.target.services()
 
     def focus_paths(self, component: str, whole_node: bool) -> list[PathSpec]:  # noqa: ARG002
-        """Return the paths that measure a fault instead of the component's own; none to keep those."""
+        """Return the clients that should measure a fault in this component; an empty list keeps its usual ones."""
         return []
 
     def prepare(self, controls: list[dict[str, Any]], folder: Path) -> bool:  # noqa: ARG002
-        """Do what an experiment's controls need before a round, and return whether clients may have noticed it."""
+        """Set up what an experiment's Chaos Toolkit controls need, and return whether clients may have noticed."""
         return False
 
     def watching(self, component: str, folder: Path) -> AbstractContextManager[None]:  # noqa: ARG002
@@ -67,11 +68,14 @@ class Extras:
         return nullcontext()
 
     def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:  # noqa: ARG002
-        """Add further evidence to the writers' folder after recovery. The round began at `since` (Unix time)."""
+        """Add further evidence to `writers.folder` after recovery. The round began at `since` (Unix time).
+
+        By default, this only records that the platform has no monitoring whose alerts could be judged.
+        """
         absent = Event(time.monotonic_ns(), "monitoring", {"deployed": False, "why": "monitoring is not deployed"})
         write_lines(Path(writers.folder, METRICS), [absent])
 
 
 def of(target: Target) -> Extras:
-    """Return what a target adds."""
+    """Return a platform's own hooks, or else the default ones."""
     return target.extras() or Extras(target)

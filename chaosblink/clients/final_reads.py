@@ -1,6 +1,10 @@
-"""Makes a round's final reads: after recovery, asks every server directly which of the written ids it holds.
+"""Makes the final reads of a fault experiment: after recovery, asks every server which of the written ids it holds.
 
-A follower is read only once it has caught up with its leader, so that lag does not look like loss.
+The checkers compare these reads with the history to find lost writes. A follower is read only once it has caught up
+with its leader, so that lag does not look like loss.
+
+A path is one kind of client, named STORE/CLIENT. A store is named after its component, followed by a number if it is
+one of several shards with their own leaders: `cache-2`.
 """
 
 from __future__ import annotations
@@ -23,6 +27,7 @@ from chaosblink.instances import Instance
 from chaosblink.waiting import Timeout, until
 
 ROLE_WITHIN_S = 5.0
+"""Seconds for a server to tell its role."""
 _STEPS_DOWN_S = 20.0
 """Seconds for a leader that has just returned to learn of its successor. Until then, its copy is merely outdated."""
 _TRIES = 4
@@ -32,13 +37,14 @@ _TRIES = 4
 def stores(spec: Spec) -> list[str]:
     """Return the stores that a spec's paths write to, in order of their first path."""
     used = dict.fromkeys(store_of(path.path) for path in spec.paths)
-    return [name for name in used if _reader_of(name)]
+    return [name for name in used if _reader_factory(name)]
 
 
-def _reader_of(name: str) -> Callable[[Spec, str], Reader] | None:
-    if path_kind := paths.kind(name):
-        return path_kind.reader
-    return store_named if is_store(name) else None
+def _reader_factory(store: str) -> Callable[[Spec, str], Reader] | None:
+    """Return the function that makes a reader for this name; None if nothing can be read under it."""
+    if plugged_in_path := paths.kind(store):
+        return plugged_in_path.reader
+    return store_named if is_store(store) else None
 
 
 def read_all(spec: Spec) -> list[FinalRead]:
@@ -46,71 +52,91 @@ def read_all(spec: Spec) -> list[FinalRead]:
 
     Every replica gets until `spec.final_read_deadline_s` to catch up with its leader.
     """
-    names = stores(spec)
-    with ThreadPoolExecutor(len(names) or 1) as pool:
-        of_stores = [read for reads in pool.map(lambda store: _read_store(spec, store), names) for read in reads]
-    kinds = [(path, paths.kind(path.path)) for path in spec.paths]
-    return of_stores + [read for path, kind in kinds if kind for read in kind.final_reads(spec, path)]
+    store_names = stores(spec)
+    reads: list[FinalRead] = []
+    with ThreadPoolExecutor(len(store_names) or 1) as pool:
+        for reads_of_store in pool.map(lambda store: _read_store(spec, store), store_names):
+            reads += reads_of_store
+    # Some paths, such as those of the user's application, have no servers to ask, and read their writes themselves.
+    for path in spec.paths:
+        if plugged_in_path := paths.kind(path.path):
+            reads += plugged_in_path.final_reads(spec, path)
+    return reads
 
 
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
     """Read every server of a store, and start again if a read is incomplete while there is time."""
     deadline = time.monotonic() + spec.final_read_deadline_s
-    patient_until = min(deadline, time.monotonic() + _STEPS_DOWN_S)
+    step_down_deadline = min(deadline, time.monotonic() + _STEPS_DOWN_S)
     for _ in range(_TRIES):
-        reads = _read_once(spec, store, patient_until)
+        reads = _read_once(spec, store, step_down_deadline)
         if all(read.complete for read in reads) or time.monotonic() > deadline:
             break
     return reads
 
 
-def _read_once(spec: Spec, store: str, patient_until: float) -> list[FinalRead]:
-    name = store.partition("-")[0]
-    server_type, reader = components.KNOWN[name], (_reader_of(store) or store_named)(spec, store)
-    members = [one for one in spec.of(name) if name == store or f"{name}-{one.ordinal + 1}" == store]
+def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalRead]:
+    """Ask a store's servers for their roles, and read them. If two claim to lead, first wait for one to step down."""
+    component = store.partition("-")[0]
+    server_class = components.KNOWN[component]
+    make_reader = _reader_factory(store) or store_named
+    reader = make_reader(spec, store)
+    servers = spec.of(component)
+    if store != component:  # shard N consists of the servers with the ordinal N - 1
+        servers = [server for server in servers if f"{component}-{server.ordinal + 1}" == store]
     roles: dict[Instance, str] = {}
 
-    def undisputed() -> bool:
-        roles.update({one: asking.answer(server_type, one, spec.known, ROLE_WITHIN_S).role for one in members})
-        return not server_type.leading or [*roles.values()].count(server_type.leading) < 2
+    def has_at_most_one_leader() -> bool:
+        """Ask again, and leave the answers in `roles`."""
+        roles.update({one: asking.answer(server_class, one, spec.known, ROLE_WITHIN_S).role for one in servers})
+        leader_role = server_class.leading
+        return not leader_role or list(roles.values()).count(leader_role) < 2
 
-    if not undisputed():
+    if not has_at_most_one_leader():
+        time_left_s = max(0.0, step_down_deadline - time.monotonic())
         with suppress(Timeout):
-            until(undisputed, max(0.0, patient_until - time.monotonic()), "only one server leads", 0.5)
+            until(has_at_most_one_leader, time_left_s, "only one server leads", every=0.5)
     return read_servers(store, reader, roles)
 
 
 def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list[FinalRead]:
-    """Read a store on servers whose roles are known; never raises, as `read_all`."""
-    server_type, members = components.KNOWN[store.partition("-")[0]], list(roles)
-    writing_role = "active" if server_type.all_write else server_type.leading
+    """Read a store on servers whose roles are known. A failed read is returned as incomplete instead of raising."""
+    server_class = components.KNOWN[store.partition("-")[0]]
+    writing_role = "active" if server_class.all_write else server_class.leading
+    leaders = [server for server, role in roles.items() if role and role == writing_role]
     try:
-        positions = [reader.position(one) for one in members if roles[one] and roles[one] == writing_role]
+        positions = [reader.position(leader) for leader in leaders]
     except Exception as error:  # client libraries raise their own types
-        return [failed_read(store, one, roles[one], f"its leader: {type(error).__name__}: {error}") for one in members]
-    return [_read(store, one, roles[one], reader, positions) for one in members]
+        why = f"its leader: {type(error).__name__}: {error}"
+        return [failed_read(store, server, role, why) for server, role in roles.items()]
+    return [_read(store, server, role, reader, positions) for server, role in roles.items()]
 
 
 def _read(store: str, instance: Instance, role: str, reader: Reader, positions: list[Any]) -> FinalRead:
     """Read one server after it has reached the `positions` of its leaders."""
-    leading = components.KNOWN[instance.component].leading
-    follows = bool(leading) and role != leading
+    server_class = components.KNOWN[instance.component]
+    is_follower = bool(server_class.leading) and role != server_class.leading
     if not role:
         return failed_read(store, instance, role, "no answer")
-    if follows and len(positions) != 1:
+    if is_follower and len(positions) != 1:
         return failed_read(store, instance, role, f"{len(positions)} leaders: nothing to wait for")
     try:
-        for position in positions if follows or components.KNOWN[instance.component].all_write else ():
-            reader.wait(instance, position)
-        if follows and isinstance(reader, Store) and not reader.standby_reads:
-            return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(positions[0]), inferred=True)
-        at, ids = time.monotonic_ns(), reader.ids(instance)
-        removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")
-        return FinalRead(store, instance.name, role, at, ids, removed=removed, removed_why=why)
-    except Exception as error:
+        if is_follower or server_class.all_write:
+            for position in positions:
+                reader.wait(instance, position)
+        if is_follower and isinstance(reader, Store) and not reader.standby_reads:
+            # This follower cannot be read. Its store uses the leader's ids as the position, which it has now reached.
+            leaders_ids = positions[0]
+            return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(leaders_ids), inferred=True)
+        read_at = time.monotonic_ns()
+        ids = reader.ids(instance)
+        removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")  # such as evictions
+        return FinalRead(store, instance.name, role, read_at, ids, removed=removed, removed_why=why)
+    except Exception as error:  # client libraries raise their own types
         return failed_read(store, instance, role, f"{type(error).__name__}: {error}")
 
 
 def failed_read(store: str, instance: Instance, role: str, why: str) -> FinalRead:
     """Return a read that is incomplete for this reason."""
-    return FinalRead(store, instance.name, role, time.monotonic_ns(), [], False, " ".join(why.split())[:200])
+    short_line = " ".join(why.split())[:200]
+    return FinalRead(store, instance.name, role, at=time.monotonic_ns(), ids=[], complete=False, why=short_line)

@@ -1,4 +1,13 @@
-"""The command lines of Locust beside a round; it is never imported, because it patches the standard library."""
+"""Builds the command lines with which a run starts Locust, to put load on the platform during a fault.
+
+Locust runs only as a subprocess, because importing it patches the standard library. There are three kinds of load:
+
+- `headless`: a fixed number of simulated users log in again and again (a closed loop);
+- `arriving`: new users arrive at a fixed rate, however slow the platform is (an open loop);
+- `own`: the user's own locustfile.
+
+Options that Locust does not have, such as `--shape` and `--rate`, are defined by our scripts in `loadtests/`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +25,7 @@ from chaosblink.system.limits import allowed_cores
 from chaosblink.system.locations import LOADTESTS
 
 USERS = 2
-"""Concurrent users during chaos, unless a run chooses fewer. They only confirm the prober."""
+"""Concurrent users, unless a run chooses fewer. Few are enough, because our own clients do the measuring."""
 RETRIES = 2
 """How often an arriving person retries a failed login."""
 WORKER_RATE = 300
@@ -27,26 +36,28 @@ SCRIPT = LOADTESTS / "locustfile.py"
 
 
 def environment(target: Target) -> dict[str, str]:
-    """Return the environment for Locust's users: the edges and file names, but no secrets."""
+    """Return the variables that our locustfile needs: the platform's addresses and file names, but no secrets."""
     return workload.logins(target).locust_environment()
 
 
 def alone(target: Target, *options: str) -> list[str]:
-    """Return the command line for the suite's own load, which ignores the user's Locust settings."""
+    """Return the command line for our locustfile. `alone.py` runs Locust without the user's own Locust settings."""
     return [sys.executable, str(SCRIPT.with_name("alone.py")), *against(target), *options]
 
 
 def against(target: Target) -> list[str]:
     """Return the options that name the suite's locustfile and the identity server."""
-    service = target.services()[workload.logins(target).component]
-    place = authority(service.address.partition(",")[0], service.port)
-    return ["-f", str(SCRIPT), "--host", f"{'https' if service.ca_file else 'http'}://{place}"]
+    login_component = workload.logins(target).component
+    service = target.services()[login_component]
+    first_address = service.address.partition(",")[0]
+    scheme = "https" if service.ca_file else "http"
+    return ["-f", str(SCRIPT), "--host", f"{scheme}://{authority(first_address, service.port)}"]
 
 
 def headless(
     target: Target, logins: Path, users: int = USERS, think_s: float = 1.0
 ) -> tuple[list[str], dict[str, str]]:
-    """Return command and environment for the load during an experiment; each request adds a line to `logins`."""
+    """Return command and environment for a fixed number of users. Each request adds a line to the file `logins`."""
     options = ["--headless", "--users", str(users), "--spawn-rate", str(users), "--shape", "steady"]
     options += ["--think-s", str(think_s)]
     options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
@@ -54,11 +65,14 @@ def headless(
 
 
 def arriving(target: Target, logins: Path, rate: float, workers: int = 0) -> tuple[list[str], dict[str, str]]:
-    """Return the same for people who arrive with `rate` requests a second; without `workers`, as many as it needs."""
-    pods = int(os.environ.get(WORKER_PODS, 0))
-    workers = pods or workers or min(math.ceil(rate / WORKER_RATE), most_workers())
-    command, variables = headless(target, logins, workers)
-    command += ["--master", "--expect-workers", str(pods), "--together"] if pods else in_processes(workers)
+    """Return command and environment for `rate` requests a second. Without `workers`, use as many as that needs."""
+    worker_pods = int(os.environ.get(WORKER_PODS, 0))
+    workers = worker_pods or workers or min(math.ceil(rate / WORKER_RATE), most_workers())
+    command, variables = headless(target, logins, users=workers)  # one Locust user generates each worker's arrivals
+    if worker_pods:
+        command += ["--master", "--expect-workers", str(worker_pods), "--together"]
+    else:
+        command += in_processes(workers)
     return [*command, "--rate", str(rate), "--retries", str(RETRIES), "--precedence"], variables
 
 

@@ -1,6 +1,8 @@
-"""Finds the client of each path. A path is one way to use the platform, such as `etcd/fresh` or `login`.
+"""Finds the client for each path. A path is one way to use the platform, such as `etcd/fresh` or `login`.
 
-A store supplies its own writers. Any other path has a `PathKind`, which the entry point `chaosblink.paths` names.
+Most paths begin with the name of a store (a database under test), which supplies their clients. Any other path begins
+with the name of an entry point in `chaosblink.paths`, which is a subclass of `PathKind`. The `Spec` has the platform's
+servers, addresses and accounts.
 """
 
 from __future__ import annotations
@@ -19,23 +21,23 @@ LOGIN_PATH = "login"
 
 
 class PathKind:
-    """The paths that are not a store's, and whose names begin with the name of one entry point."""
+    """A plug-in for the paths whose names begin with its entry point's name."""
 
     client: Callable[[Spec, PathSpec], Path]
     """Makes the client of one path; ValueError if the platform lacks what it needs."""
     reader: Callable[[Spec, str], Reader] | None = None
-    """Makes the final read, if the paths store something in the component of that name."""
+    """Makes the reader that asks each server for the written ids after the fault; None if there is nothing to ask."""
     checks_a_password: ClassVar[bool] = False
     """Whether each operation costs a login, so that its rate must follow that of the logins."""
 
     @classmethod
     def final_reads(cls, spec: Spec, path: PathSpec) -> list[FinalRead]:  # noqa: ARG003
-        """Return what a path has stored where no `reader` can ask each server; never raises."""
+        """Read a path's writes back in another way than with `reader`, such as over HTTP. It never raises."""
         return []
 
 
 class Logins(PathKind):
-    """The kind of the path `login`. An object is one platform's logins, during at most one round."""
+    """The plug-in for the path `login`: it logs test users in at an identity server. An object serves one fault."""
 
     component: ClassVar[str]
     """The component at which users log in."""
@@ -50,7 +52,7 @@ class Logins(PathKind):
 
     @property
     def hash_ms(self) -> float:
-        """The CPU time that a login's password hash takes on the reference machine, by the platform's description."""
+        """The CPU time of one password hash with the platform's settings, on our reference machine."""
         return 0.0
 
     def try_one(self) -> str:

@@ -1,7 +1,12 @@
-"""Drives the clients, and records each of their operations in the history.
+"""Drives the clients during a fault experiment, and records each of their operations in the history.
 
-A path is one kind of client of one store. `Prober` starts its operations at a fixed rate, each with a deadline.
-`PatientProber` waits for every answer. The watchdog records when this process itself was late.
+A path is one kind of client of one store. `clients/__main__.py` starts one of two probers for each:
+
+- `Prober` starts operations at a fixed rate, each with a deadline. It measures outages.
+- `PatientProber` waits for every answer, however late. It finds writes that a deposed leader acknowledges.
+
+Both hand their results to a `Recorder`. The `watchdog` adds an event to the timeline, the log of everything but
+operations, whenever this process itself was late. Times without a unit in their name are monotonic nanoseconds.
 """
 
 from __future__ import annotations
@@ -70,43 +75,49 @@ IMPRECISION = 0.05
 BRAKE_AFTER_NS = 10_000_000_000
 """An outage up to this length, such as an ordinary failover, is measured at the full rate."""
 FEW_OPEN = 10
-"""So many operations of a path may always be open."""
+"""`Brake` never limits a path to fewer open operations than this."""
 
 
 class Brake:
-    """Spares a path that hangs, because each new connection that is abandoned still costs its server work.
+    """Slows down a path whose operations hang, because each abandoned connection still costs its server work.
 
-    It acts 10 s after the start of an operation that timed out, if none has succeeded since, and until one does.
-    Meanwhile the pause between operations grows to a twentieth of the outage so far, but at most to the deadline.
-    An operation that is not sent counts as failed, so an outage is never hidden or shortened.
+    A hang begins with an operation that times out, and ends with the next success. After 10 s of it, the pause between
+    operations grows to a twentieth of the hang so far, but at most to the deadline. An operation that is held back
+    counts as failed, so an outage is never hidden or shortened.
     """
 
     def __init__(self, spec: PathSpec) -> None:
-        self._interval, self._deadline = spec.interval_ms * 1e6, spec.deadline_ms * 1e6
-        self._exempt = spec.loaded or kind_of(spec.path) == "persistent"  # a pool is a limit already
-        self._most_open = max(FEW_OPEN, 2 * spec.deadline_ms / (spec.interval_ms or spec.deadline_ms))
+        self._interval_ns = spec.interval_ms * 1e6
+        self._deadline_ns = spec.deadline_ms * 1e6
+        # A load that the user has set is never lowered, and a pool limits its connections by itself.
+        self._never_pauses = spec.loaded or kind_of(spec.path) == "persistent"
+        due_per_deadline = spec.deadline_ms / (spec.interval_ms or spec.deadline_ms)
+        self._most_open = max(FEW_OPEN, 2 * due_per_deadline)
         self._hangs_since: int | None = None
-        self._sent_at = self._succeeded_at = 0
+        self._sent_at = 0
+        self._succeeded_at = 0
 
     def lets_through(self, now: int, still_open: int) -> bool:
-        """Return whether an operation may start. Twice as many as fit into a deadline are never open at once."""
+        """Return whether an operation may start, and if so, note that it does."""
         if still_open >= self._most_open:
             return False
-        if self._hangs_since is not None and now - self._hangs_since > BRAKE_AFTER_NS and not self._exempt:
-            pause = min(IMPRECISION * (self._sent_at - self._hangs_since), self._deadline)
-            if now + self._interval - self._sent_at <= pause:  # the next one is still early enough
+        if self._hangs_since is not None and now - self._hangs_since > BRAKE_AFTER_NS and not self._never_pauses:
+            longest_pause_ns = min(IMPRECISION * (self._sent_at - self._hangs_since), self._deadline_ns)
+            pause_if_skipped_ns = now + self._interval_ns - self._sent_at
+            if pause_if_skipped_ns <= longest_pause_ns:
                 return False
         self._sent_at = now
         return True
 
     def timed_out(self, started: int) -> None:
-        """Note that an operation missed its deadline."""
+        """Note that an operation missed its deadline. That begins no hang if another has succeeded since its start."""
         if self._hangs_since is None and started > self._succeeded_at:
             self._hangs_since = started
 
     def succeeded(self, now: int) -> None:
         """Note that the path works."""
-        self._hangs_since, self._succeeded_at = None, now
+        self._hangs_since = None
+        self._succeeded_at = now
 
 
 class Prober:
@@ -117,6 +128,7 @@ class Prober:
         self._most_open = most_open or inf
         self._spec = spec
         self._path = path
+        """The client that performs the operations."""
         self._recorder = recorder
         self._prefix = f"{prefix}-{spec.path.replace('/', '-')}"
         self._issued = 0
@@ -145,9 +157,11 @@ class Prober:
     def _attempt(self, due: int) -> Attempt:
         self._issued += 1
         self._recorder.due(self._spec.path)
-        return Attempt(f"{self._prefix}-{self._issued:06d}", due, time.monotonic_ns(), self._spec.deadline_ms / 1e3)
+        operation_id = f"{self._prefix}-{self._issued:06d}"
+        return Attempt(operation_id, due, time.monotonic_ns(), self._spec.deadline_ms / 1e3)
 
     def _issue(self, due: int) -> None:
+        """Start one operation with a timer for its deadline, or record it as failed if it must be held back."""
         attempt = self._attempt(due)
         if len(self._open) >= self._most_open or not self._brake.lets_through(attempt.start, len(self._open)):
             self._record(attempt, "fail", HELD_BACK)
@@ -158,6 +172,7 @@ class Prober:
         task.add_done_callback(partial(self._finished, attempt, timer))
 
     def _expire(self, attempt: Attempt, task: asyncio.Task[None]) -> None:
+        """Record an operation that has missed its deadline, and stop it."""
         outcome, reason = self._path.verdict(TimeoutError("deadline"), attempt)
         self._record(attempt, outcome, reason)
         self._brake.timed_out(attempt.start)
@@ -173,7 +188,7 @@ class Prober:
 
     def _record_result(self, attempt: Attempt, task: asyncio.Task[None]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        if attempt.recorded:
+        if attempt.recorded:  # at its deadline
             return
         if error is not None:
             self._record(attempt, *self._path.verdict(error, attempt))
@@ -185,11 +200,21 @@ class Prober:
 
     def _record(self, attempt: Attempt, outcome: Outcome, reason: str) -> None:
         attempt.recorded = True
-        end, path = time.monotonic_ns(), self._spec.path
+        end = time.monotonic_ns()
         server = "" if outcome == "unknown" else attempt.server  # a refusal also shows that the server was reached
-        times = attempt.due, attempt.start, end
-        done = Operation(path, self._path.op, attempt.id, *times, outcome, reason, server, said=attempt.said)
-        self._recorder.operation(done)
+        operation = Operation(
+            self._spec.path,
+            self._path.op,
+            attempt.id,
+            attempt.due,
+            attempt.start,
+            end,
+            outcome,
+            reason,
+            server,
+            said=attempt.said,
+        )
+        self._recorder.operation(operation)
 
 
 async def watchdog(recorder: Recorder) -> None:
@@ -210,7 +235,8 @@ BACKLOG = 10
 """The most writes that a connection catches up on after a late answer. A thawed leader gets them without a pause."""
 _LATE_NS = 2_000_000_000
 """An answer that took this long may come from a leader that is being replaced."""
-_BURST_NS, _BURST_INTERVAL_NS = 2_000_000_000, 10_000_000
+_BURST_NS = 2_000_000_000
+_BURST_INTERVAL_NS = 10_000_000
 """How long and how often a connection writes after such an answer, whatever the run's rates are. A leader that returns
 during a promotion may lose writes for only some milliseconds."""
 
@@ -225,8 +251,9 @@ class PatientProber(Prober):
     async def run(self, first: int, stopping: asyncio.Event) -> None:
         """Write from `first` (monotonic ns) until `stopping` is set; a write that is then still open is unknown."""
         preparing = asyncio.create_task(self._path.open())
-        apart = round(self._spec.interval_ms * 1e6) // self._spec.connections
-        loops = [asyncio.create_task(self._loop(first + n * apart, stopping)) for n in range(self._spec.connections)]
+        apart_ns = round(self._spec.interval_ms * 1e6) // self._spec.connections
+        first_writes = [first + number * apart_ns for number in range(self._spec.connections)]
+        loops = [asyncio.create_task(self._loop(due, stopping)) for due in first_writes]
         await stopping.wait()
         preparing.cancel()
         await asyncio.wait(loops, timeout=self._spec.deadline_ms / 1e3)
@@ -238,8 +265,11 @@ class PatientProber(Prober):
         await self._path.close()
 
     async def _loop(self, due: int, stopping: asyncio.Event) -> None:
-        usual, burst_ends = round(self._spec.interval_ms * 1e6), 0
+        """Write over one connection until `stopping` is set, the first time at `due`."""
+        usual_interval_ns = round(self._spec.interval_ms * 1e6)
+        burst_ends = 0
         while True:
+            # Sleep until the next write is due, but wake at once for the stop.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout((due - time.monotonic_ns()) / 1e9):
                     await stopping.wait()
@@ -250,8 +280,9 @@ class PatientProber(Prober):
                 now = time.monotonic_ns()
                 if now - began >= _LATE_NS:
                     burst_ends = now + _BURST_NS
-                interval = min(usual, _BURST_INTERVAL_NS) if now < burst_ends else usual
-                due = max(due + interval, now - BACKLOG * interval)
+                interval_ns = min(usual_interval_ns, _BURST_INTERVAL_NS) if now < burst_ends else usual_interval_ns
+                oldest_to_catch_up = now - BACKLOG * interval_ns
+                due = max(due + interval_ns, oldest_to_catch_up)
             else:
                 due = time.monotonic_ns() + round(RETRY_AFTER_S * 1e9)
 

@@ -1,4 +1,4 @@
-"""Finds a server's own reason in an HTTP answer, and makes it safe to print."""
+"""Turns failed HTTP requests into messages for the user: finds the server's own reason, and removes secrets from it."""
 
 from __future__ import annotations
 
@@ -15,8 +15,11 @@ FIELDS = ("error", "error_description", "message", "detail")
 LONGEST = 300
 """Characters of a quotation."""
 TOKEN = r"(?=[\w.~+=-]*\d)[\w.~+=-]{32,}"
-"""A word that may be a token or a code."""
+"""A word of 32 or more characters with a digit, which may be a token."""
+_SHORT_SECRET = 5
+"""A secret of up to this many characters is removed only as a whole word, because it may be part of another."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
+"""The advice for a request that gets no answer inside a cluster."""
 
 
 def reason(body: bytes) -> str:
@@ -36,10 +39,17 @@ def in_fields(content: Mapping[str, Any]) -> str:
 
 def safe(text: str, secrets: Iterable[str]) -> str:
     """Return a text as one short line, without these secrets, possible tokens and control characters."""
-    forms = {form for each in secrets if each for form in (each, quote(each), quote_plus(each), json.dumps(each)[1:-1])}
-    for form in sorted((each for each in forms if each in text), key=len, reverse=True):
-        text = re.sub(re.escape(form) if len(form) > 5 else rf"(?<!\w){re.escape(form)}(?!\w)", "***", text)
-    text = "".join(each if each.isprintable() else " " for each in re.sub(TOKEN, "***", text))
+    spellings = set()
+    for secret in filter(None, secrets):
+        spellings |= {secret, quote(secret), quote_plus(secret), json.dumps(secret)[1:-1]}
+    present = [spelling for spelling in spellings if spelling in text]
+    for spelling in sorted(present, key=len, reverse=True):  # one secret may contain another
+        pattern = re.escape(spelling)
+        if len(spelling) <= _SHORT_SECRET:
+            pattern = rf"(?<!\w){pattern}(?!\w)"
+        text = re.sub(pattern, "***", text)
+    text = re.sub(TOKEN, "***", text)
+    text = "".join(character if character.isprintable() else " " for character in text)
     return " ".join(text.split())[:LONGEST]
 
 

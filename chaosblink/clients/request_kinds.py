@@ -1,4 +1,7 @@
-"""Names the kinds of request in a user's locustfile, without the ids and secrets that their URLs may contain."""
+"""Groups the requests of a user's locustfile into kinds such as `GET /item/*`, which the report judges separately.
+
+A URL may contain ids and secrets. So a kind's name keeps only the parts of it that look like words.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,13 @@ LONGEST = 80
 """Characters of a kind's name."""
 _ORIGIN = re.compile(r"\w+://[^/]*")
 _SEPARATORS = re.compile(r"([/ ])")
-_WORD = r"(?:(?:[a-z]{1,16}|[A-Z][a-z]{1,15})(?:[A-Z][a-z]{2,15}|By|In|Of|On|To|Up){0,3}|[A-Z]{2,8})\d{0,2}"
-_WORDS = re.compile(rf"(?:\d{{1,2}}[_.-])?[\[{{:<]?{_WORD}(?:[_.-]{_WORD}){{0,4}}[\]}}>]?")
+_CAMEL_CASE = r"(?:[a-z]{1,16}|[A-Z][a-z]{1,15})(?:[A-Z][a-z]{2,15}|By|In|Of|On|To|Up){0,3}"
+_ACRONYM = r"[A-Z]{2,8}"
+_WORD = rf"(?:{_CAMEL_CASE}|{_ACRONYM})\d{{0,2}}"
+_STEP_NUMBER = r"(?:\d{1,2}[_.-])"
+_PLACEHOLDER_START = r"[\[{:<]"
+_PLACEHOLDER_END = r"[\]}>]"
+_WORDS = re.compile(rf"{_STEP_NUMBER}?{_PLACEHOLDER_START}?{_WORD}(?:[_.-]{_WORD}){{0,4}}{_PLACEHOLDER_END}?")
 """What a person would write: `pay`, `v2`, `addToCart`, `01_login`, `index.html`, `[id]`."""
 
 
@@ -24,7 +32,8 @@ class RequestKinds:
 
     def of(self, method: str, name: str) -> str:
         """Return `GET /item/*` for `/item/17?key=...`: no origin, no query, and `*` for all that is not words."""
-        path = re.split(r"[?#;]", _ORIGIN.sub("", name[:1000], count=1))[0]
+        without_origin = _ORIGIN.sub("", name[:1000], count=1)
+        path = re.split(r"[?#;]", without_origin)[0]
         parts = _SEPARATORS.split(f"{method} {path}".strip())
         kind = "".join(part if part in "/ " or _WORDS.fullmatch(part) else "*" for part in parts)[:LONGEST]
         if len(self._seen) < MOST_KINDS:

@@ -16,20 +16,24 @@ class Search(Generic[T]):
     """
 
     def __init__(self, hosts: Sequence[T]) -> None:
-        self._hosts, self._turn = list(hosts), -1
+        self._hosts = list(hosts)
+        self._rotation = -1
+        """The index of the host to try first while none is known to work. It advances with each attempt."""
         self._working: T | None = None
+        """The host of the last success; None once it has failed."""
 
     def order(self) -> list[T]:
         """Return all hosts in the order in which the next attempt tries them."""
-        self._turn = (self._turn + 1) % len(self._hosts)
-        first = self._turn if self._working is None else self._hosts.index(self._working)
+        self._rotation = (self._rotation + 1) % len(self._hosts)
+        first = self._rotation if self._working is None else self._hosts.index(self._working)
         return self._hosts[first:] + self._hosts[:first]
 
     @contextmanager
     def trying(self, host: T, first: bool = True) -> Iterator[None]:
-        """Remember whether the block succeeds with this host.
+        """Surround the use of one host, and remember whether it works.
 
-        A failure counts only if it was the attempt's `first` host: after a silent one, the attempt may lack the time.
+        A failure counts only if this is the attempt's `first` host. A later one may fail merely because a silent host
+        before it has used up the attempt's time.
         """
         try:
             yield

@@ -1,6 +1,7 @@
-"""The settings of a client process, which a round writes to a JSON file and the process reads at its start.
+"""The settings of a client process. The run writes them to a JSON file for each round (one execution of a fault).
 
-They name the paths to drive, each of which is one kind of client of one store, and the platform's servers and services.
+They list the paths to drive, and the platform's servers (`Instance`), addresses and accounts (`Service`). A path is one
+kind of client of one store, such as `etcd/fresh`. A patient path has no deadline, and waits for every answer.
 """
 
 from __future__ import annotations
@@ -43,12 +44,14 @@ class PathSpec:
 
 
 class Route:
-    """A dataclass with what one kind of client needs from the services.
+    """The base of a product's dataclass with the addresses and the account that its clients use.
 
+    It is usually built from the spec's services. `Spec.using` overrides it, for example to reach one server directly.
     An `address` may be a comma-separated list; the next address is tried after a refusal.
     """
 
     name: ClassVar[str]
+    """Its key in `Spec.routes`."""
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
@@ -57,12 +60,12 @@ class Route:
 
     @classmethod
     def find(cls, spec: Spec) -> Self | None:
-        """Return the route that `Spec.using` has set, or else the described one."""
+        """Return the route that `Spec.using` has set, or else the one that the services give."""
         return cls(**spec.routes[cls.name]) if cls.name in spec.routes else cls.described(spec)
 
     @classmethod
     def of(cls, spec: Spec) -> Self:
-        """Return the same; ValueError if there is none."""
+        """Return the route like `find`, but raise ValueError if there is none."""
         if (route := cls.find(spec)) is None:
             raise ValueError(f"a path needs a {cls.name} route")
         return route
@@ -88,7 +91,7 @@ class Spec:
     """Whether a store that can ask a replica to confirm a write does so before the write counts."""
     final_read_deadline_s: float = 60.0
     book: str = ""
-    """The address book; empty if the instances never move."""
+    """The file in which the run keeps the instances' current addresses; empty if they never change."""
     secrets: str = ""
     """Folder with the secrets of components that have no service, one file each."""
 
@@ -105,15 +108,16 @@ class Spec:
         return name_at((one for one in self.instances if one.component == component), address, port)
 
     def states(self, component: str, fact: str) -> bool:
-        """Return whether the description of a component's service states a fact."""
+        """Return whether the user has declared a fact about a component's servers, such as `never_evicts`."""
         return component in self.services and self.services[component].states(fact)
 
     @property
     def known(self) -> Known:
-        """What the components' queries need."""
+        """The CA, secrets, servers and services that are needed to ask a server for its role."""
         return Known(self._ca_file, self.secret, self.of, self.services)
 
     def _ca_file(self) -> str:
+        """Return the first CA file that a route or a service names; empty if none does."""
         of_routes = [route.get("ca_file", "") for route in self.routes.values()]
         of_services = [service.ca_file for service in self.services.values()]
         return next(filter(None, of_routes + of_services), "")

@@ -1,7 +1,8 @@
-"""Chooses which clients run in a round, and how often.
+"""Chooses which clients run during a round (one execution of a fault), and how often. The runner calls it beforehand.
 
-A path is one kind of client of one store, such as `etcd/fresh`. The store under fault is in focus, and gets all its
-paths at full rate. Every other store is a bystander with one slow writer. A patient path waits for every answer.
+A path is one kind of client of one store, such as `etcd/fresh`. A sharded product has a store for each shard ("set"):
+`cache-1`, `cache-2`. The store under fault is in focus, and gets all its paths at full rate, and also patient writers,
+which have no deadline. Every other store is a bystander with one slow writer.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from chaosblink import components
 from chaosblink.clients import extras, stores
@@ -18,108 +20,147 @@ from chaosblink.history import CONFIRMED, DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE,
 from chaosblink.platforms import Target
 from chaosblink.system import scalars
 
-LOGIN = BYSTANDER = 200
-"""Milliseconds between two logins, and between two operations of a path that is not under fault."""
-EVERY_STORE = 100
+LOGIN_INTERVAL_MS = 200
+LOGIN_DEADLINE = 5000
+"""Milliseconds after which a login times out."""
+BYSTANDER_INTERVAL_MS = 200
+DEADLINE = 2000
+"""Milliseconds after which a bystander's write times out."""
+EVERY_STORE_INTERVAL_MS = 100
 """The shortest interval in ms while a fault may hit any store."""
-DEADLINE, LOGIN_DEADLINE = 2000, 5000
-"""Milliseconds after which a bystander's write, and a login, time out."""
-PATIENT_PACE = {THROUGH_EDGE: (500, 2), DIRECT: (300, 3), PLAIN: (30, 3), CONFIRMED: (30, 3)}
-"""The interval of each connection in ms, and the connections. The last two are as frequent as the timed ones."""
 LAST_ANSWER = 1000
 """Milliseconds that the end of a round waits for a patient write."""
+
+
+class _Rate(NamedTuple):
+    """A patient path has this many connections, and each of them writes at this interval."""
+
+    interval_ms: int
+    connections: int
+
+
+_PATIENT_RATES = {
+    THROUGH_EDGE: _Rate(interval_ms=500, connections=2),  # through the load balancer
+    DIRECT: _Rate(interval_ms=300, connections=3),  # straight to the leader
+    # Without and with a replica's confirmation. These two write as often as the paths with a deadline.
+    PLAIN: _Rate(interval_ms=30, connections=3),
+    CONFIRMED: _Rate(interval_ms=30, connections=3),
+}
 
 
 def clients(
     target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "", redis_wait: bool = False
 ) -> Spec:
-    """Return the settings of a client process: login prober or writers, by their paths."""
-    added = extras.of(target)
+    """Return the settings of a client process that drives these paths.
+
+    It stores its ids under the name `run`, and writes its history into `folder`. `book` is the file with the servers'
+    current addresses. With `redis_wait`, a write counts only once a replica has confirmed it.
+    """
+    platform_extras = extras.of(target)
     return Spec(
         run,
         str(folder),
         paths,
         target.instances(),
-        services=added.services(),
+        services=platform_extras.services(),
         confirmed=redis_wait,
         book=book,
-        secrets=added.secrets,
+        secrets=platform_extras.secrets,
     )
 
 
 def logins(target: Target) -> Logins:
     """Return a platform's logins, for use outside a round."""
-    return logins_of(clients(target, LOGIN_PATH, target.state, []))
+    return logins_of(clients(target, run=LOGIN_PATH, folder=target.state, paths=[]))
 
 
 def login_path() -> PathSpec:
     """Return the open-loop login at its usual rate, five a second."""
-    return PathSpec(LOGIN_PATH, LOGIN, LOGIN_DEADLINE)
+    return PathSpec(LOGIN_PATH, LOGIN_INTERVAL_MS, LOGIN_DEADLINE)
 
 
 def login_paths(spec: Spec) -> list[PathSpec]:
-    """Return that path if the platform has logins."""
+    """Return the login path, or nothing if the platform has no logins."""
     return [login_path()] if logins_of(spec).offered else []
 
 
 def focus_paths(component: str, set_number: int) -> list[PathSpec]:
-    """Return the paths of the component under fault, or of the store behind it, at full rate.
+    """Return the paths that measure a fault in a component, at full rate. For a proxy, they are those of its store.
 
-    Without any, the fault is measured by the logins.
+    `set_number` is ignored for a store without sets. If there is no path, the logins measure the fault.
     """
-    kind = components.KNOWN.get(components.store_for(component))
-    if kind is None:
+    server_class = components.KNOWN.get(components.store_for(component))
+    if server_class is None:
         return []
-    store = f"{kind.name}-{set_number}" if kind.has_sets else kind.name
-    return [PathSpec(f"{store}/{client}", interval, kind.deadline_ms) for client, interval in kind.intervals.items()]
+    store = f"{server_class.name}-{set_number}" if server_class.has_sets else server_class.name
+    return [
+        PathSpec(f"{store}/{client}", interval_ms, server_class.deadline_ms)
+        for client, interval_ms in server_class.intervals.items()
+    ]
 
 
 def every_stores_paths(spec: Spec) -> list[PathSpec]:
-    """Return the paths of all stores, at a rate that they can have together."""
-    named = [store.partition("-") for store in stores.written_to(spec)]
-    paths = [path for kind, _, number in named for path in focus_paths(kind, int(number or 1))]
-    return [replace(path, interval_ms=max(path.interval_ms, EVERY_STORE)) for path in paths]
+    """Return the paths of all stores, slowed down so that they can run together, for a fault that may hit any."""
+    paths = []
+    for store in stores.written_to(spec):
+        component, _, set_number = store.partition("-")
+        paths += focus_paths(component, int(set_number or 1))
+    return [replace(path, interval_ms=max(path.interval_ms, EVERY_STORE_INTERVAL_MS)) for path in paths]
 
 
 def bystander_paths(focus: list[PathSpec], also_used: Iterable[str], every_store: Iterable[str]) -> list[PathSpec]:
     """Return a slow writer for every store that is not under fault, and a slow client of each path in `also_used`."""
     in_focus = {path.path.partition("/")[0] for path in focus}
     bystanders = [store for store in every_store if store not in in_focus]
-    writers = [PathSpec(f"{store}/persistent", BYSTANDER, DEADLINE, connections=4) for store in bystanders]
-    known = {path.path for path in (*focus, *writers)}
-    return writers + [PathSpec(path, BYSTANDER, usable_paths()[path]) for path in also_used if path not in known]
+    writers = [PathSpec(f"{store}/persistent", BYSTANDER_INTERVAL_MS, DEADLINE, connections=4) for store in bystanders]
+    already_running = {path.path for path in (*focus, *writers)}
+    further = [path for path in also_used if path not in already_running]
+    return writers + [PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms=usable_paths()[path]) for path in further]
 
 
 def patient_paths(spec: Spec, focus: list[PathSpec]) -> list[PathSpec]:
-    """Return the patient writers of the stores in focus. If there are several stores, they share the pace."""
-    written = dict.fromkeys(store_of(path.path) for path in focus)
-    hit = [stores.of(spec, store) for store in written if stores.is_store(store)]
-    paces = {name: PATIENT_PACE[kind_of(name)] for store in hit for name in store.patient_paths()}
-    return [PathSpec(name, ms * len(hit), LAST_ANSWER, connections) for name, (ms, connections) in paces.items()]
+    """Return the patient writers of the stores in focus. With N stores, each writes N times less often."""
+    names_in_focus = dict.fromkeys(store_of(path.path) for path in focus)
+    stores_in_focus = [stores.of(spec, name) for name in names_in_focus if stores.is_store(name)]
+    rates = {path: _PATIENT_RATES[kind_of(path)] for store in stores_in_focus for path in store.patient_paths()}
+    return [
+        PathSpec(path, rate.interval_ms * len(stores_in_focus), LAST_ANSWER, rate.connections)
+        for path, rate in rates.items()
+    ]
 
 
 def usable_paths() -> dict[str, int]:
-    """Return the paths that an experiment may add, and their deadlines. A store with sets always has writers."""
-    kinds = [kind for kind in components.KNOWN.values() if not kind.has_sets]
-    return {f"{kind.name}/{client}": kind.deadline_ms for kind in kinds for client in kind.intervals}
+    """Return the paths that an experiment may add, each with its deadline in ms.
+
+    Stores with sets are left out, because they always have writers.
+    """
+    server_classes = [server for server in components.KNOWN.values() if not server.has_sets]
+    return {f"{server.name}/{client}": server.deadline_ms for server in server_classes for client in server.intervals}
 
 
 def allowed(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
-    """Return the paths whose stores the platform has, as far as its accounts allow them."""
-    present = stores.written_to(spec)
+    """Leave out the paths of stores that the platform lacks, and those that our account there may not use."""
+    present_stores = stores.written_to(spec)
 
-    def possible(path: PathSpec, store: str) -> bool:
-        return not stores.is_store(store) or (store in present and stores.of(spec, store).serves(path))
+    def is_possible(path: PathSpec) -> bool:
+        store = store_of(path.path)
+        if not stores.is_store(store):  # such as `login`
+            return True
+        return store in present_stores and stores.of(spec, store).serves(path)
 
-    return [path for path in paths if possible(path, store_of(path.path))]
+    return [path for path in paths if is_possible(path)]
 
 
 def own_paths(spec: Spec) -> list[PathSpec]:
-    """Return the paths of the user's own application. A request may always take as long as its `limit` allows."""
-    own = {
-        own_path(name.removeprefix(OWN_PATH), service.settings): service
-        for name, service in spec.services.items()
-        if name.startswith(OWN_PATH)
-    }
-    limits = {name: scalars.duration(service.settings.get("limit", 0), "ms") for name, service in own.items()}
-    return [PathSpec(name, BYSTANDER, max(LOGIN_DEADLINE, ms), limit_ms=ms) for name, ms in limits.items()]
+    """Return the paths that probe the user's own application over HTTP.
+
+    `limit` is the longest response time that the user accepts, so the deadline is never shorter than that.
+    """
+    paths = []
+    for name, service in spec.services.items():
+        if name.startswith(OWN_PATH):
+            path = own_path(name.removeprefix(OWN_PATH), service.settings)
+            limit_ms = scalars.duration(service.settings.get("limit", 0), "ms")
+            deadline_ms = max(LOGIN_DEADLINE, limit_ms)
+            paths.append(PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms, limit_ms=limit_ms))
+    return paths

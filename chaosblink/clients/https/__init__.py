@@ -1,4 +1,9 @@
-"""HTTPS to given addresses with a given host name, which is used for SNI, certificate check and Host header."""
+"""Builds the aiohttp sessions of the clients that measure a platform over HTTPS.
+
+They differ from aiohttp's defaults in two ways. They connect to addresses that we choose, while the URL's host name is
+used for SNI, the certificate check and the Host header. And they do not silently repeat a request, because each
+operation in the history (an `Attempt`) must be sent at most once.
+"""
 
 from __future__ import annotations
 
@@ -26,19 +31,21 @@ class Addresses(AbstractResolver):
     aiohttp tries them in order, and the next one after a refusal or after 250 ms without an answer.
     """
 
-    def __init__(self, turns: Iterator[list[str]]) -> None:
-        """Each element of `turns` is the addresses of one connection, in the order in which they are tried."""
-        self._turns = turns
+    def __init__(self, address_lists: Iterator[list[str]]) -> None:
+        """`address_lists` yields the hosts for each new connection, in the order in which they are tried."""
+        self._address_lists = address_lists
 
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
     ) -> list[ResolveResult]:
         """Return the addresses for any name."""
-        hosts = ",".join(next(self._turns))
+        hosts = ",".join(next(self._address_lists))
         results = [
-            ResolveResult(hostname=host, host=address, port=own, family=family, proto=0, flags=socket.AI_NUMERICHOST)
-            for each, own in entrances(hosts, port)
-            for address in names.addresses(each)
+            ResolveResult(
+                hostname=host, host=address, port=own_port, family=family, proto=0, flags=socket.AI_NUMERICHOST
+            )
+            for name, own_port in entrances(hosts, port)  # splits `a,b:8443`
+            for address in names.addresses(name)  # from a cache that a thread keeps fresh
         ]
         if not results:
             raise socket.gaierror(socket.EAI_NONAME, f"{hosts} has no address")
@@ -53,14 +60,15 @@ def session(
 ) -> aiohttp.ClientSession:
     """Return a client with at most `limit` connections; a fresh one closes each connection after its answer.
 
-    `address` is one address, several separated by commas, or the turns that several clients share (`addresses.turns`).
+    `address` is one address, several separated by commas, or a rotation from `connections.turns` that clients share.
     Each request must pass `trace_request_ctx=attempt`: the attempt counts as sent from the moment a connection is
     available, which errs on the side of unknown.
     """
     if isinstance(address, str):
-        names.prepare(*(host for host, _ in entrances(address)))
+        names.prepare(*(host for host, _ in entrances(address)))  # resolve them now, and not during a request
+        address = turns(address)
     connector = aiohttp.TCPConnector(
-        resolver=Addresses(turns(address) if isinstance(address, str) else address),
+        resolver=Addresses(address),
         ssl=context,
         limit=limit,
         force_close=fresh,
@@ -70,11 +78,13 @@ def session(
         connector=connector,
         cookie_jar=aiohttp.DummyCookieJar(),
         timeout=aiohttp.ClientTimeout(total=None),
-        trace_configs=[_sent_marker(), _sent_once()],
+        trace_configs=[_trace_that_marks_sent(), _trace_that_forbids_retry()],
     )
 
 
-def _sent_marker() -> aiohttp.TraceConfig:
+def _trace_that_marks_sent() -> aiohttp.TraceConfig:
+    """Set `sent` on a request's `Attempt` as soon as the request has a connection."""
+
     async def mark(_session: aiohttp.ClientSession, context: Any, _parameters: Any) -> None:
         attempt = context.trace_request_ctx
         if isinstance(attempt, Attempt):
@@ -86,10 +96,11 @@ def _sent_marker() -> aiohttp.TraceConfig:
     return trace
 
 
-def _sent_once() -> aiohttp.TraceConfig:
+def _trace_that_forbids_retry() -> aiohttp.TraceConfig:
     """Keep aiohttp from repeating a GET, PUT or DELETE that the server dropped on a new connection.
 
-    It may still repeat one on a kept connection, as browsers do: the server may have closed that as idle.
+    If a request has had a new connection and asks for another without a redirect, that is such a retry, and we raise.
+    aiohttp may still repeat a request on a kept connection, as browsers do: the server may have closed that as idle.
     """
 
     async def connected(_session: aiohttp.ClientSession, context: Any, _parameters: Any) -> None:
@@ -117,10 +128,13 @@ class _Resetting(aiohttp.TCPConnector):
         connection = await super().connect(*arguments, **options)
         if connection.transport and (opened := connection.transport.get_extra_info("socket")):
             with suppress(OSError):  # the server has closed it already
-                opened.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                linger_for_zero_s = struct.pack("ii", 1, 0)
+                opened.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger_for_zero_s)
         return connection
 
 
 def session_for_one_request(trace: aiohttp.TraceConfig) -> aiohttp.ClientSession:
     """Return a client that sends its request once, and tells the server that the connection ends with the answer."""
-    return aiohttp.ClientSession(connector=_Resetting(force_close=True), trace_configs=[trace, _sent_once()])
+    return aiohttp.ClientSession(
+        connector=_Resetting(force_close=True), trace_configs=[trace, _trace_that_forbids_retry()]
+    )

@@ -1,4 +1,8 @@
-"""The credentials of one HTTP path of a user's application: certificates, rotating secrets, and its session."""
+"""The credentials with which `http_path.py` probes one URL of the user's own application (a "path").
+
+An `Account` has the certificates, reads the secrets that may be rotated during a run, and lists every secret for
+redaction. It also keeps notes, such as the session's cookies, for the process that later reads the writes back.
+"""
 
 from __future__ import annotations
 
@@ -7,10 +11,18 @@ import ssl
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaosblink.instances import Service
 from chaosblink.platforms.file.path_keys import CERTIFICATE, NOTES, RENEWED, SECRETS, tls_context
+
+
+class _FileHeader(NamedTuple):
+    """A request header whose secret is in a file, such as `Authorization` with the prefix `Bearer `."""
+
+    name: str
+    prefix: str
+    file: str
 
 
 class Account:
@@ -18,25 +30,33 @@ class Account:
 
     def __init__(self, service: Service) -> None:
         self._service = service
-        self._files: dict[str, list[tuple[str, str, str]]] = json.loads(service.value(RENEWED, "{}"))
-        """By request: each header that comes from a file, as its name, the text before the secret, and that file."""
-        self._latest: dict[str, str] = {}
+        headers_by_request = json.loads(service.value(RENEWED, "{}"))
+        self._file_headers = {
+            request: [_FileHeader(*header) for header in headers] for request, headers in headers_by_request.items()
+        }
+        self._latest_secrets: dict[str, str] = {}
+        """The last usable content of each of those files."""
         self.trust: ssl.SSLContext = tls_context(service.ca_file, service.files.get(CERTIFICATE, ""))
         self.secrets = set(service.value(SECRETS).splitlines())
         """Every secret that the path has used, so that no quotation and no log shows one."""
 
     def from_files(self, request: str) -> dict[str, str]:
-        """Return a request's headers that come from files, as they are now. A file may be empty while it is renewed."""
-        named = self._files.get(request, [])
-        for _, _, file in named:
+        """Return a request's headers that come from files, as they are now.
+
+        A file may be empty or missing while it is renewed. Its last usable content then stays in use.
+        """
+        headers = self._file_headers.get(request, [])
+        latest = self._latest_secrets
+        for header in headers:
             with suppress(OSError, UnicodeError):
-                if (secret := Path(file).read_text(encoding="utf-8").strip()) and secret.isprintable():
-                    self._latest[file] = secret
-        self.hide(self._latest.values())
-        return {header: before + self._latest[file] for header, before, file in named if file in self._latest}
+                secret = Path(header.file).read_text(encoding="utf-8").strip()
+                if secret and secret.isprintable():
+                    latest[header.file] = secret
+        self.hide(latest.values())
+        return {header.name: header.prefix + latest[header.file] for header in headers if header.file in latest}
 
     def hide(self, secrets: Iterable[str]) -> None:
-        """Add to the known secrets."""
+        """Add to the secrets that are redacted, here and in the run's other processes."""
         for secret in {*secrets} - self.secrets:
             self.secrets.add(secret)
             _append(self._service.files[SECRETS], secret)
@@ -50,7 +70,9 @@ class Account:
         """Return the latest note of each key."""
         if not self._service.has(NOTES):
             return {}
-        return dict(map(json.loads, Path(self._service.value(NOTES)).read_text(encoding="utf-8").split("\n")[:-1]))
+        text = Path(self._service.value(NOTES)).read_text(encoding="utf-8")
+        complete_lines = text.split("\n")[:-1]
+        return dict(json.loads(line) for line in complete_lines)
 
 
 def _append(file: str, line: str) -> None:

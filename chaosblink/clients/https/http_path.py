@@ -1,8 +1,11 @@
-"""The client for an entry in `paths` of a platform file: it probes the user's own application over HTTP.
+"""The client that probes the user's own application over HTTP during a fault.
 
-Each operation sends the path's main request, and checks the status and text of the answer. If the path has a `login`,
-the client logs in first, and again whenever the application asks for it. If it has a `read_back`, each operation is a
-write, and the client notes what is needed to look for that write after the fault.
+The user describes each "path" to probe under `paths` in their platform file. A path has up to three requests:
+
+- The main request is sent for each operation (`Attempt`). Its answer must have the expected status and text.
+- `login` is sent first, and again whenever the application asks for it. The session is what its answer supplies: the
+  values of placeholders such as `{login.token}` and `{cookie.NAME}` in the other requests.
+- `read_back` makes each operation a write. The client notes what `read_back.py` needs to look for it after the fault.
 """
 
 from __future__ import annotations
@@ -24,15 +27,40 @@ from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, LOCATION, 
 
 LOGGED_OUT = (302, 303, 307, 401, 403)
 """The statuses with which applications ask for a new login."""
-LOGINS_APART_S, AFTER_REFUSAL_S = 1.0, 10.0
-"""Seconds before the next login, and before that after a refused one, which may count towards a lockout."""
+LOGINS_APART_S = 1.0
+"""The least seconds between two logins."""
+AFTER_REFUSAL_S = 10.0
+"""Further seconds to wait after a refused login, because each refusal may count towards a lockout."""
 _FROM_A_PROXY = (404, 408, 421)
 """The statuses below 500 with which a proxy answers for a server that is away; no password was checked."""
 _LOGIN_PAGE = re.compile(r"(?i)[/-](log[_-]?[io]n|sign[_-]?in|sso|auth|authorize|sessions?/new)(\.\w+)?/?$")
 """How the path of a login page usually ends."""
 _MOST_SECRETS = 50
-"""Cookies may change with every answer. Beyond this many secrets, logs lose them only by their form."""
+"""Cookies may change with every answer. Beyond this many secrets, only the general patterns redact new ones."""
 _COOKIE = "{cookie."
+"""How a cookie's placeholder begins."""
+_TIME_OR_ID = re.compile(r"\d{6,}(\.\d+)?")
+_TRIES = 3
+"""How often a request is sent at most. The second try may have only a rotated cookie of the expired session."""
+
+
+def _cookie_placeholders(reply: Reply) -> dict[str, str]:
+    """Return the cookies that an answer sets, as in `{"{cookie.sid}": "abc"}`."""
+    return {f"{_COOKIE}{name}}}": value for name, value in reply.cookies}
+
+
+def _url_path(request: Request) -> str:
+    return urlsplit(request.settings["url"]).path.rstrip("/")
+
+
+def _why_incomplete(session: Mapping[str, str]) -> Mismatch | None:
+    """Return what a login's answer has failed to supply; None if the session is complete."""
+    if not session:
+        return Mismatch("no session", 'it sets no cookie; use its answer in a header, as in "Bearer {login.token}"')
+    for placeholder, value in session.items():
+        if not value:
+            return Mismatch("no session", f"the answer has no {placeholder}")
+    return None
 
 
 class HttpPath(Path):
@@ -47,12 +75,14 @@ class HttpPath(Path):
         service = spec.services[store_of(path.path)]
         self.account = Account(service)
         self._requests = requests_of(service, self.account.trust)
-        self._request, self.read_back = self._requests[MAIN], self._requests.get(READ_BACK)
+        self._main = self._requests[MAIN]
+        self.read_back = self._requests.get(READ_BACK)
         self.assigned = self.read_back.uses(ASSIGNED) if self.read_back else []
         """The placeholders of `read_back` that the answer to a write fills in."""
         self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
         """The values from the last login by their placeholders, such as `{login.token}` and `{cookie.NAME}`."""
-        self._logging_in, self._next_login = asyncio.Lock(), -inf
+        self._logging_in = asyncio.Lock()
+        self._next_login = -inf
         self._login_refusal = Mismatch(f"{LOGIN}:no answer", f"{LOGIN}: it got no answer")
         """Why the last login failed; empty after a success."""
         self._logins = 0
@@ -67,75 +97,103 @@ class HttpPath(Path):
         """Send the request with a new id; Refused unless the answer has the expected status and text."""
         attempt.id = new_id()
         reply = await self.ask(MAIN, attempt)
-        if wrong := self._mismatch(self._request, reply, attempt.id):
-            raise self._refused(attempt, *wrong)
-        values = {each: self._location(reply) if each == LOCATION else reply.value(each) for each in self.assigned}
-        echoes = attempt.id.encode() in reply.text.lower()
-        self._echoes |= echoes
+        if mismatch := self._mismatch(self._main, reply, attempt.id):
+            raise self._refused(attempt, *mismatch)
+        values = {
+            placeholder: self._location(reply) if placeholder == LOCATION else reply.value(placeholder)
+            for placeholder in self.assigned
+        }
+        echoes_id = attempt.id.encode() in reply.text.lower()
+        self._echoes |= echoes_id
         # A server that cannot load what it has just stored may answer with a blank record, whose number is 0.
-        blank = ("", "0") if self._echoes and not echoes else ("",)
-        if lacking := next((each for each in values if values[each] in blank), ""):
-            raise self._refused(attempt, "the id is missing", f"the answer has no {lacking}, which `{READ_BACK}` needs")
+        may_be_blank_record = self._echoes and not echoes_id
+        for placeholder, value in values.items():
+            if not value or (value == "0" and may_be_blank_record):
+                why = f"the answer has no {placeholder}, which `{READ_BACK}` needs"
+                raise self._refused(attempt, "the id is missing", why)
         if self.read_back:
-            words = [] if "contains" in self._request.settings else reply.words()
+            # Without an expected text, only its words can later show that this answer was really an error page.
+            words = [] if "contains" in self._main.settings else reply.words()
             self.account.note(attempt.id, {"values": values, "words": words})
 
     async def ask(self, key: str, attempt: Attempt, values: Mapping[str, str] | None = None) -> Reply:
-        """Send the request of this key, and once more after a new login if the application asks for one."""
+        """Send the main request or `read_back`, and repeat it with a new session if the application asks for a login.
+
+        Other operations run concurrently, and may replace the session while this one waits.
+        """
         if LOGIN in self._requests and not self._session:
             await self._renew(self._session, attempt)
-        logins = self._logins
-        for last in (False, False, True):  # the second try may have only a rotated cookie of the expired session
-            session, renewed = self._session, self._logins > logins
+        logins_before = self._logins
+        for number in range(1, _TRIES + 1):
+            session = self._session
+            is_from_new_login = self._logins > logins_before
             request = self._prepared(key, values or {})
             reply = await request.send(attempt)
             if not self._is_logged_out(request, reply, attempt.id):
                 self._take_cookies(session, request, reply)
                 return reply
-            if session and not (renewed or last):
-                await self._renew(session, attempt)
-            if renewed or self._session is session:
+            if is_from_new_login:  # another login would not help
                 break
-        if reply.status == request.status:
+            if session and number < _TRIES:
+                await self._renew(session, attempt)
+            if self._session is session:  # there is no other session to try
+                break
+        if reply.status == request.status:  # the caller would take this redirect for a success
             why = "it is redirected to a login page; check its credentials, or name that page in `contains`"
             raise self._refused(attempt, "redirected to a login page", why)
         return reply
 
     def _is_logged_out(self, request: Request, reply: Reply, write_id: str) -> bool:
-        """Return whether an answer asks for a login. If success is a redirect too, only the `Location` differs."""
-        if reply.status != request.status or reply.status not in LOGGED_OUT:
-            return reply.status in LOGGED_OUT
+        """Return whether an answer asks for a login."""
+        if reply.status not in LOGGED_OUT:
+            return False
+        if reply.status != request.status:
+            return True
+        # A success has this status too, as with a form that redirects. So only the text or the `Location` can tell.
         if "contains" in request.settings and request.has_text(reply, write_id):
             return False
-        has_account = self._session or {"cookie", "authorization"} & {name.lower() for name in request.headers}
-        page = urlsplit(urljoin(request.settings["url"], reply.location)).path.partition(";")[0].rstrip("/")
-        own, login = (
-            urlsplit(each.settings["url"]).path.rstrip("/") for each in (request, self._requests.get(LOGIN, request))
-        )
-        return bool(has_account and page and page != own and (page == login or _LOGIN_PAGE.search(page)))
+        header_names = {name.lower() for name in request.headers}
+        sent_credentials = self._session or header_names & {"cookie", "authorization"}
+        redirect_url = urljoin(request.settings["url"], reply.location)
+        page = urlsplit(redirect_url).path.partition(";")[0].rstrip("/")  # without `;jsessionid=...`
+        if not sent_credentials or not page or page == _url_path(request):
+            return False
+        login = self._requests.get(LOGIN, request)
+        return page == _url_path(login) or bool(_LOGIN_PAGE.search(page))
 
     def _take_cookies(self, used: dict[str, str], request: Request, reply: Reply) -> None:
         """Take the session's rotated cookies, unless another request has replaced the `used` session."""
-        sent = " ".join(request.headers.values())
-        given = {f"{_COOKIE}{name}}}": value for name, value in reply.cookies}
-        new = {
-            key: given[key] for key, old in used.items() if given.get(key, old) != old and (old in sent or key in sent)
+        sent_headers = " ".join(request.headers.values())
+        received = _cookie_placeholders(reply)
+        rotated = {
+            placeholder: received[placeholder]
+            for placeholder, old in used.items()
+            if received.get(placeholder, old) != old and (old in sent_headers or placeholder in sent_headers)
         }
-        if new and self._session is used:
-            self._session, self._login_refusal = used | new, Mismatch()
+        if rotated and self._session is used:
+            self._session = used | rotated
+            self._login_refusal = Mismatch()
             self.account.note(LOGIN, self._session)
             if len(self.account.secrets) < _MOST_SECRETS:
-                self.account.hide(new.values())
+                self.account.hide(rotated.values())
 
     def _prepared(self, key: str, values: Mapping[str, str]) -> Request:
-        """Return a request with the current secrets. The path's headers and cookies go only to its own server."""
-        request, shared = self._requests[key], {}
-        url = request.settings["url"]
-        if key != LOGIN and (url == LOCATION or urlsplit(url)[:2] == urlsplit(self._request.settings["url"])[:2]):
-            shared = merged_headers(self._cookies(), self._request.headers, self.account.from_files(MAIN))
-            shared = {name: value for name, value in shared.items() if name.lower() != "content-type"}
-        headers = merged_headers(shared, request.headers, self.account.from_files(key))
+        """Return a request with the current secrets. The main request's headers and cookies go only to its server."""
+        request = self._requests[key]
+        inherited = {}
+        if key != LOGIN and self._goes_to_main_server(request):
+            inherited = merged_headers(self._cookies(), self._main.headers, self.account.from_files(MAIN))
+            inherited = {name: value for name, value in inherited.items() if name.lower() != "content-type"}
+        headers = merged_headers(inherited, request.headers, self.account.from_files(key))
         return replace(request, headers=headers, values={**self._session, **values})
+
+    def _goes_to_main_server(self, request: Request) -> bool:
+        url = request.settings["url"]
+        if url == LOCATION:  # see `_location`
+            return True
+        parts = urlsplit(url)
+        main = urlsplit(self._main.settings["url"])
+        return parts.scheme == main.scheme and parts.netloc == main.netloc
 
     def _cookies(self) -> dict[str, str]:
         """Return the session's cookies as a header, if the login is on the same host as the path."""
@@ -157,27 +215,26 @@ class HttpPath(Path):
     async def _log_in(self) -> None:
         """Send the login request, and keep the new session or the reason why there is none."""
         request = self._prepared(LOGIN, {})
-        reply = await request.send(Attempt(new_id(), 0, 0, 0))
-        used = [each for one in self._requests.values() for each in one.uses(FROM_LOGIN)]
-        session = {each: "" if each.startswith(_COOKIE) else reply.value(each) for each in used}
-        session |= {f"{_COOKIE}{name}}}": value for name, value in reply.cookies}
+        reply = await request.send(Attempt(new_id(), due=0, start=0, deadline_s=0))  # a login is not recorded
+        needed = [placeholder for other in self._requests.values() for placeholder in other.uses(FROM_LOGIN)]
+        # A needed cookie stays empty unless the answer sets it.
+        session = {each: "" if each.startswith(_COOKIE) else reply.value(each) for each in needed}
+        session |= _cookie_placeholders(reply)
         self.account.hide(filter(None, session.values()))
-        wrong = self._mismatch(request, reply, "")
-        if not wrong and not session:
-            wrong = Mismatch(
-                "no session", 'it sets no cookie; use its answer in a header, as in "Bearer {login.token}"'
-            )
-        elif not wrong and (lacking := [each for each in session if not session[each]]):
-            wrong = Mismatch("no session", f"the answer has no {lacking[0]}")
-        if wrong:
-            self._login_refusal = Mismatch(f"{LOGIN}:{wrong.reason}", f"{LOGIN}: {wrong.why}", wrong.said)
-            self._next_login += AFTER_REFUSAL_S if reply.status < 500 and reply.status not in _FROM_A_PROXY else 0
+        mismatch = self._mismatch(request, reply, write_id="") or _why_incomplete(session)
+        if mismatch:
+            self._login_refusal = Mismatch(f"{LOGIN}:{mismatch.reason}", f"{LOGIN}: {mismatch.why}", mismatch.said)
+            password_was_checked = reply.status < 500 and reply.status not in _FROM_A_PROXY
+            if password_was_checked:
+                self._next_login += AFTER_REFUSAL_S
         else:
-            self._session, self._login_refusal = session, Mismatch()
+            self._session = session
+            self._login_refusal = Mismatch()
             self._logins += 1
             self.account.note(LOGIN, session)
 
     def _mismatch(self, request: Request, reply: Reply, write_id: str) -> Mismatch | None:
+        """Return how an answer differs from the expected status and text; None if it does not."""
         if reply.status != request.status:
             return self._status_mismatch(request, reply)
         if not request.has_text(reply, write_id):
@@ -190,24 +247,31 @@ class HttpPath(Path):
         return self._status_mismatch(request, reply).why
 
     def _status_mismatch(self, request: Request, reply: Reply) -> Mismatch:
-        sent = {f"{key} {name}": value for key, each in self._requests.items() for name, value in each.headers.items()}
-        return replace(request, headers=sent).status_mismatch(reply, [*self.account.secrets, *self._session.values()])
+        # `status_mismatch` redacts the values of its request's headers, so it gets those of all three requests.
+        all_headers = {
+            f"{key} {name}": value for key, other in self._requests.items() for name, value in other.headers.items()
+        }
+        secrets = [*self.account.secrets, *self._session.values()]
+        return replace(request, headers=all_headers).status_mismatch(reply, secrets)
 
     def _refused(self, attempt: Attempt, reason: str, why: str, said: str = "") -> Refused:
         """Note why an answer was wrong, and return the error for the history."""
         self.last_refusal = why
-        attempt.said = re.sub(r"\d{6,}(\.\d+)?", "...", said)  # without times and ids, equal errors add up
+        attempt.said = _TIME_OR_ID.sub("...", said)  # so that the report counts equal errors together
         return Refused(reason)
 
     def _location(self, reply: Reply) -> str:
         """Return the answer's `Location` on the path's own server, so that no answer can send our secrets elsewhere."""
-        own = urlsplit(url := self._request.settings["url"])
-        return (
-            reply.location
-            and urlsplit(urljoin(url, reply.location))._replace(scheme=own.scheme, netloc=own.netloc).geturl()
-        )
+        if not reply.location:
+            return ""
+        main_url = self._main.settings["url"]
+        main = urlsplit(main_url)
+        location = urlsplit(urljoin(main_url, reply.location))
+        return location._replace(scheme=main.scheme, netloc=main.netloc).geturl()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Return `fail`, or `unknown` for a write that reached the application, which may have stored it."""
         reason = str(error) if isinstance(error, Refused | TimeoutError) else type(error).__name__
-        return "unknown" if self.read_back and attempt.step == ANSWER else "fail", reason
+        if self.read_back and attempt.step == ANSWER:
+            return "unknown", reason
+        return "fail", reason

@@ -1,4 +1,7 @@
-"""Registers the HTTP paths of the user's own application as a kind of path (entry point `chaosblink.paths`)."""
+"""Registers the client for the URLs of the user's own application, which their platform file lists under `paths`.
+
+The entry point `chaosblink.paths` names `OwnPaths`.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from chaosblink.history import FinalRead
 
 
 class OwnPaths(PathKind):
-    """The entries in `paths` of a platform file."""
+    """Names the client that probes such a URL, and the function that reads its writes back after the fault."""
 
     client = HttpPath
 

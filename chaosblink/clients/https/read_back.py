@@ -1,9 +1,14 @@
-"""Asks the user's application over HTTP for each write that it has acknowledged, to find the lost ones.
+"""Finds lost writes in the user's own application: after a fault, asks it over HTTP for each acknowledged write.
 
-An answer counts only if the application is shown to tell the truth, because a proxy may answer 404 for a server that
-is down, and a front page may answer 200 to anything. So before and after each pass over the ids, a new write must be
-found, and an id that was never written must be missing. A list may show only its first page, and entries may expire.
-So a missing write is lost only if an older one is still found.
+The user describes the application as "paths". Each has a request that writes an id, and a request `read_back` that
+looks for one. `final_reads` is called after recovery, and `problem` before the first fault.
+
+A missing write counts as lost only if three doubts are ruled out:
+
+1. The answers may mean nothing: a proxy may answer 404 for a server that is down, and a front page 200 to anything. So
+   before and after each pass over the ids, a new write must be found, and an id that was never written must not.
+2. A list may show only its first page, and entries may expire. So an older write must still be found.
+3. The acknowledgement may have been an error page with status 200. So it must resemble those of the stored writes.
 """
 
 from __future__ import annotations
@@ -32,6 +37,7 @@ AGAIN_S = 0.5
 LATE_S = 5.0
 """A missing write is lost only after this many seconds in which no other has turned up: a queue may still hold it."""
 NO_ANSWER = (aiohttp.ClientError, OSError, ValueError)
+# Parts of messages to the user.
 BY_SERVER = 'if the server assigns the id, write "{answer.id}" or "{location}" as in docs/guides/your-application.md'
 TOO_OLD = (
     "but so are all older ones, as in a paged list or after an expiry. Let `read_back` ask for one write, perhaps by "
@@ -52,10 +58,15 @@ class ReadBack:
 
     def __init__(self, client: HttpPath, path: PathSpec, patience_s: float) -> None:
         assert client.read_back
-        self._client, self._request, self._deadline_s = client, client.read_back, path.deadline_ms / 1000
-        self._gone = [int(self._request.settings["missing"])] if "missing" in self._request.settings else GONE
+        self._client = client
+        self._request = client.read_back
+        self._deadline_s = path.deadline_ms / 1000
+        settings = self._request.settings
+        self._not_found_statuses = [int(settings["missing"])] if "missing" in settings else GONE
         self._notes = client.account.notes()
+        """By write id, what its acknowledgement had: the `values` that the server assigned, and its `words`."""
         self._answers: dict[str, str] = {}
+        """By the id of a missing write, a description of the last answer to its `read_back`."""
         self._retrying = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
@@ -64,49 +75,71 @@ class ReadBack:
         )
 
     async def prove(self) -> None:
-        """Raise Unreadable unless it finds a new write, and no write that was never made."""
-        written: str = await self._retrying.copy()(self._write)
-        self._notes, never = self._client.account.notes(), new_id()
-        self._notes[never] = self._notes.get(written, {})
-        await self._retrying.copy()(self._expect, written, True)
-        await self._retrying.copy()(self._expect, never, False)
+        """Raise Unreadable unless `read_back` finds a new write, and does not find an id that was never written."""
+        written_id: str = await self._retrying.copy()(self._write)
+        self._notes = self._client.account.notes()
+        unwritten_id = new_id()
+        self._notes[unwritten_id] = self._notes.get(written_id, {})  # its request needs server-assigned values too
+        await self._retrying.copy()(self._expect, written_id, is_stored=True)
+        await self._retrying.copy()(self._expect, unwritten_id, is_stored=False)
 
     async def held(self, ids: list[str]) -> list[str]:
-        """Return those of the ids that the application has; Unreadable if that is unclear for any."""
+        """Return those of the ids that the application has; Unreadable if that is unclear for any.
+
+        It asks again for the missing ones, until none has turned up for `LATE_S`.
+        """
         await self.prove()
-        missing, changed = ids, time.monotonic()
+        missing = ids
+        last_turned_up = time.monotonic()
         while True:
-            began, before = time.monotonic(), missing
-            missing = await self._missing(before)
+            pass_began = time.monotonic()
+            missing_before = missing
+            missing = await self._missing(missing_before)
             await self.prove()
-            if len(missing) < len(before):
-                changed = time.monotonic()
-            if not missing or began - changed >= LATE_S:
+            if len(missing) < len(missing_before):
+                last_turned_up = time.monotonic()
+            if not missing or pass_began - last_turned_up >= LATE_S:
                 lost = set(missing)
-                return [each for each in ids if each not in lost]
-            await asyncio.sleep(LATE_S / 2)  # the pace of the passes
+                return [write_id for write_id in ids if write_id not in lost]
+            await asyncio.sleep(LATE_S / 2)  # between two passes
 
     async def unproven(self, writes: list[Operation], held: set[str]) -> dict[str, list[str]]:
-        """Return the missing writes that need not be lost, by the reason: they are too old, or were answered oddly."""
-        stored, missing = [op for op in writes if op.id in held], [op for op in writes if op.id not in held]
-        oldest, too_old = min(stored, key=lambda op: op.end, default=None), []
-        if missing and self._request.settings.get(FINDS_OLD) != "yes":
-            if oldest and await self._missing([oldest.id]):  # it has left the list while we were reading
-                oldest = None
-            too_old = [op.id for op in missing if not oldest or op.start < oldest.end]
-        words = {op.id: {*self._notes.get(op.id, {}).get("words", ())} for op in writes}
-        usual = set.intersection(*(words[op.id] for op in stored)) if stored else set()
-        unusual = [op.id for op in missing if not usual <= words[op.id] and op.id not in too_old]
-        return {why: ids for why, ids in ((TOO_OLD, too_old), (OTHER_ANSWER, unusual)) if ids}
+        """Return the ids of the missing writes that need not be lost (doubts 2 and 3), by the message that says why."""
+        stored = [write for write in writes if write.id in held]
+        missing = [write for write in writes if write.id not in held]
+        too_old = await self._too_old(missing, stored)
+        words = {write.id: set(self._notes.get(write.id, {}).get("words", ())) for write in writes}
+        words_of_success = set.intersection(*(words[write.id] for write in stored)) if stored else set()
+        answered_oddly = [
+            write.id for write in missing if not words_of_success <= words[write.id] and write.id not in too_old
+        ]
+        by_reason = {TOO_OLD: too_old, OTHER_ANSWER: answered_oddly}
+        return {reason: ids for reason, ids in by_reason.items() if ids}
+
+    async def _too_old(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
+        """Return the ids of the missing writes that may have expired, because no older write is found either."""
+        user_rules_out_expiry = self._request.settings.get(FINDS_OLD) == "yes"
+        if not missing or user_rules_out_expiry:
+            return []
+        oldest = min(stored, key=lambda write: write.end, default=None)
+        if oldest and await self._missing([oldest.id]):  # it has left the list while we were reading
+            oldest = None
+        return [write.id for write in missing if not oldest or write.start < oldest.end]
 
     def example(self, write_id: str) -> str:
         """Return a missing write's id, what the server called it, and the last answer to its `read_back`."""
-        values, secrets = self._notes.get(write_id, {}).get("values", {}), self._client.account.secrets
-        given = [f"{key} was {quotes.safe(value.partition('?')[0], secrets)}" for key, value in values.items()]
-        return f"{write_id}: {', '.join([*given, f'`{READ_BACK}` got {self._answers[write_id]}'])}"
+        values = self._notes.get(write_id, {}).get("values", {})
+        details = []
+        for placeholder, value in values.items():
+            without_query = value.partition("?")[0]
+            details.append(f"{placeholder} was {quotes.safe(without_query, self._client.account.secrets)}")
+        details.append(f"`{READ_BACK}` got {self._answers[write_id]}")
+        return f"{write_id}: {', '.join(details)}"
 
     async def _missing(self, ids: list[str]) -> list[str]:
-        waiting, missing = iter(ids), list[str]()
+        """Ask for each id, several at a time, and return those that the application lacks."""
+        waiting = iter(ids)  # shared by the tasks
+        missing: list[str] = []
 
         async def ask() -> None:
             for write_id in waiting:
@@ -122,7 +155,8 @@ class ReadBack:
         return missing
 
     async def _write(self) -> str:
-        attempt = Attempt("", 0, 0, self._deadline_s)
+        """Make a new write, and return its id."""
+        attempt = Attempt(id="", due=0, start=0, deadline_s=self._deadline_s)  # the client chooses the id
         try:
             await asyncio.wait_for(self._client.operate(attempt), self._deadline_s)
         except Refused:
@@ -132,6 +166,7 @@ class ReadBack:
         return attempt.id
 
     async def _expect(self, write_id: str, is_stored: bool) -> None:
+        """Raise Unreadable, with advice for the user, if `read_back` is wrong about a write whose fate we know."""
         if await self._has(write_id) == is_stored:
             return
         if is_stored:
@@ -146,20 +181,20 @@ class ReadBack:
         values = self._notes.get(write_id, {}).get("values", {})
         if self._client.assigned and not values:
             raise Unreadable("the id that the server gave a write was not recorded")
+        attempt = Attempt(write_id, due=0, start=0, deadline_s=0)  # it only carries the id
         try:
-            reply = await asyncio.wait_for(
-                self._client.ask(READ_BACK, Attempt(write_id, 0, 0, 0), values), self._deadline_s
-            )
+            reply = await asyncio.wait_for(self._client.ask(READ_BACK, attempt, values), self._deadline_s)
         except Refused:
             raise Unreadable(self._client.last_refusal) from None
         except NO_ANSWER as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
-        if reply.status in self._gone:
+        if reply.status in self._not_found_statuses:
             self._answers[write_id] = self._client.wrong_status(self._request, reply)
             return False
         if reply.status != self._request.status:
             raise Unreadable(self._client.wrong_status(self._request, reply))
-        is_ours = not values or write_id.encode() in reply.text.lower()  # a new leader assigns a lost write's id again
+        # A new leader gives a lost write's number to another write. So a record found by its number must show our id.
+        is_ours = not values or write_id.encode() in reply.text.lower()
         is_stored = is_ours and replace(self._request, values=values).has_text(reply, write_id)
         if not is_stored and len(reply.text) >= LONGEST_ANSWER:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
@@ -181,21 +216,36 @@ async def problem(client: HttpPath, path: PathSpec) -> str:
 
 def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     """Return what the application holds of a round's acknowledged writes; nothing for a path without `read_back`."""
-    client, store = HttpPath(spec, path), store_of(path.path)
+    client = HttpPath(spec, path)
     if not client.read_back:
         return []
-    written = read_operations(Path(spec.folder, HISTORY))
-    acknowledged = [op for op in written if op.path == path.path and op.outcome == "ok"]
+    history = read_operations(Path(spec.folder, HISTORY))
+    acknowledged = [op for op in history if op.path == path.path and op.outcome == "ok"]
     reader = ReadBack(client, path, spec.final_read_deadline_s)
+    why_unreadable = ""
     try:
         with asyncio.Runner() as loop:
-            ids, why = loop.run(reader.held([op.id for op in acknowledged])), ""
-            unproven = loop.run(reader.unproven(acknowledged, {*ids}))
+            held_ids = loop.run(reader.held([op.id for op in acknowledged]))
+            unproven = loop.run(reader.unproven(acknowledged, set(held_ids)))
     except Unreadable as error:
-        ids, why, unproven = [], f"{READ_BACK}: {error}", {}
-    read = FinalRead(store, store.removeprefix(OWN_PATH), "active", time.monotonic_ns(), ids, not why, why)
-    doubts = "; ".join(
+        held_ids = []
+        unproven = {}
+        why_unreadable = f"{READ_BACK}: {error}"
+    read_at = time.monotonic_ns()
+    doubts = [
         f"{len(missing)} of {len(acknowledged)} writes are missing (such as {reader.example(missing[0])}), {reason}"
         for reason, missing in unproven.items()
+    ]
+    store = store_of(path.path)
+    read = FinalRead(
+        store,
+        instance=store.removeprefix(OWN_PATH),  # the whole application counts as one server
+        role="active",
+        at=read_at,
+        ids=held_ids,
+        complete=not why_unreadable,
+        why=why_unreadable,
+        removed=[write_id for missing in unproven.values() for write_id in missing],
+        removed_why="; ".join(doubts),
     )
-    return [replace(read, removed=[each for missing in unproven.values() for each in missing], removed_why=doubts)]
+    return [read]

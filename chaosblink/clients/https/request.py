@@ -1,7 +1,11 @@
-"""Sends one HTTP request of a user's application as the platform file describes it, and examines the answer.
+"""Sends one HTTP request to the user's own application, and examines the answer. `http_path.py` is the caller.
 
-The URL, headers and body may have placeholders: `{id}` is the id of a write, `{answer.KEY}` and `{location}` come from
-the answer to that write, and `{login.KEY}` and `{cookie.NAME}` from the login. `http_path` supplies their values.
+The user describes the requests in their platform file, as a "path": a main request, and optionally a `login` and a
+`read_back` that looks for an earlier write. The URL, headers and body may have placeholders:
+
+- `{id}` is the id of a write;
+- `{answer.KEY}` and `{location}` come from the answer to that write;
+- `{login.KEY}` and `{cookie.NAME}` come from the answer to the login.
 """
 
 from __future__ import annotations
@@ -29,7 +33,11 @@ LONGEST_ANSWER = 2**20
 ID_PREFIX = "cb11cb11"
 """The start of every id, by which users find our writes in their application."""
 CONNECT, ANSWER = "connect", "answer"
-"""The steps of a request. The application cannot have seen one that ends in the first."""
+"""The steps of a request. If it fails during CONNECT, the application cannot have seen it."""
+_WORD_WITHOUT_DIGITS = re.compile(r"\b[^\W\d]+\b")
+_QUERY_OR_USER = re.compile(r"[?#;].*|(?<=//)[^/]*@")
+"""The parts of a URL that may hold a secret."""
+_JSON_STRING_VALUE = re.compile(r':\s*"([^"]+)"')
 _PLACEHOLDER = re.compile("|".join([re.escape(ID), ASSIGNED.pattern, FROM_LOGIN.pattern]))
 MAIN = ""
 """The key of a path's main request. Its other requests are `READ_BACK` and `LOGIN`."""
@@ -61,9 +69,9 @@ class Reply(NamedTuple):
         return str(value) if type(value) in (str, int) and str(value).isprintable() else ""
 
     def words(self) -> list[str]:
-        """Return its first words, by which an error with the status of a success differs from an acknowledgement."""
-        text = f"{self.content_type} {self.location} {self.text[:2000].decode(errors='replace').strip() or 'empty'}"
-        return sorted({*re.findall(r"\b[^\W\d]+\b", text)})
+        """Return the words at the answer's start. They may show that an answer with status 200 was an error page."""
+        start = self.text[:2000].decode(errors="replace").strip() or "empty"
+        return sorted(set(_WORD_WITHOUT_DIGITS.findall(f"{self.content_type} {self.location} {start}")))
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,14 +95,17 @@ class Request:
         async def connected(*_: object) -> None:
             attempt.step = ANSWER
 
-        attempt.sent, attempt.step = True, CONNECT
+        attempt.sent = True
+        attempt.step = CONNECT
         trace = aiohttp.TraceConfig()
         trace.on_connection_create_end.append(connected)
-        method, url = self.settings.get("method", "POST" if "body" in self.settings else "GET"), self.settings["url"]
-        url = self._filled(url, attempt.id, str if url == LOCATION else lambda value: quote(value, safe=""))
-        headers = {name: self._filled(value, attempt.id, str) for name, value in self.headers.items()}
+        method = self.settings.get("method", "POST" if "body" in self.settings else "GET")
+        url = self.settings["url"]
+        is_whole_url = url == LOCATION
+        url = self._filled(url, attempt.id, escape=str if is_whole_url else _escape_for_url)
+        headers = {name: self._filled(value, attempt.id) for name, value in self.headers.items()}
         if body := self.settings.get("body"):
-            body = self._filled(body, attempt.id, (lambda value: json.dumps(value)[1:-1]) if is_json(body) else quote)
+            body = self._filled(body, attempt.id, escape=_escape_for_json if is_json(body) else quote)
         if body and is_json(body):
             headers = merged_headers({"Content-Type": "application/json"}, headers)
         async with (
@@ -107,10 +118,10 @@ class Request:
         cookies = tuple((name, each.coded_value) for name, each in answer.cookies.items() if each.value)
         return Reply(answer.status, text, answer.content_type, answer.headers.get("location", ""), cookies)
 
-    def _filled(self, text: str, write_id: str, escaped: Callable[[str], str]) -> str:
-        """Replace the placeholders in a text with their values, as `escaped` encodes them."""
+    def _filled(self, text: str, write_id: str, escape: Callable[[str], str] = str) -> str:
+        """Replace the placeholders in a text with their values. One without a value stays as it is."""
         values = {**self.values, ID: write_id}
-        return _PLACEHOLDER.sub(lambda match: escaped(values[match[0]]) if match[0] in values else match[0], text)
+        return _PLACEHOLDER.sub(lambda match: escape(values[match[0]]) if match[0] in values else match[0], text)
 
     def uses(self, placeholders: re.Pattern[str]) -> list[str]:
         """Return those of its placeholders that match a pattern."""
@@ -120,21 +131,25 @@ class Request:
 
     def has_text(self, reply: Reply, write_id: str) -> bool:
         """Return whether the answer has the text of `contains`; a redirect may have it in its `Location`."""
-        text = self._filled(self.settings.get("contains", ""), write_id, str)
-        return text.encode() in reply.text or (reply.status // 100 == 3 and text in reply.location)
+        expected = self._filled(self.settings.get("contains", ""), write_id)
+        is_redirect = 300 <= reply.status < 400
+        return expected.encode() in reply.text or (is_redirect and expected in reply.location)
 
     def status_mismatch(self, reply: Reply, secrets: Iterable[str]) -> Mismatch:
-        """Describe an unexpected status in the server's words, without any value that we sent."""
-        reason, wrong = f"status:{reply.status}", f"status {reply.status} instead of {self.status}"
+        """Describe an unexpected status in the server's words. The server may echo a secret, so redact all we sent."""
+        reason = f"status:{reply.status}"
+        why = f"status {reply.status} instead of {self.status}"
+        header_words = [word for value in self.headers.values() for word in (value, *re.split("[ =;]", value))]
+        hidden = [*header_words, *secrets]
+        if redirect := _QUERY_OR_USER.sub("", reply.location):
+            advice = "redirects are not followed, so change url or set status"
+            return Mismatch(reason, f"{why}, to {quotes.safe(redirect, hidden)}; {advice}")
         body = self.settings.get("body", "")
-        hidden = [word for value in self.headers.values() for word in (value, *re.split("[ =;]", value))]
-        hidden += secrets
-        if place := re.sub(r"[?#;].*|(?<=//)[^/]*@", "", reply.location):
-            step = "redirects are not followed, so change url or set status"
-            return Mismatch(reason, f"{wrong}, to {quotes.safe(place, hidden)}; {step}")
-        sent = [value for _, value in parse_qsl(f"{urlsplit(self.settings['url']).query}&{body}")]
-        said = quotes.safe(quotes.reason(reply.text), sent + hidden + re.findall(r':\s*"([^"]+)"', body))
-        return Mismatch(reason, f'{wrong} "{said}"' if said else wrong, said)
+        query = urlsplit(self.settings["url"]).query
+        form_values = [value for _, value in parse_qsl(f"{query}&{body}")]
+        json_values = _JSON_STRING_VALUE.findall(body)
+        servers_words = quotes.safe(quotes.reason(reply.text), form_values + hidden + json_values)
+        return Mismatch(reason, f'{why} "{servers_words}"' if servers_words else why, servers_words)
 
 
 class Mismatch(NamedTuple):
@@ -143,6 +158,14 @@ class Mismatch(NamedTuple):
     reason: str = ""
     why: str = ""
     said: str = ""
+
+
+def _escape_for_url(value: str) -> str:
+    return quote(value, safe="")
+
+
+def _escape_for_json(value: str) -> str:
+    return json.dumps(value)[1:-1]
 
 
 def is_json(body: str) -> bool:
@@ -155,17 +178,19 @@ def is_json(body: str) -> bool:
 
 def merged_headers(*headers: Mapping[str, str]) -> dict[str, str]:
     """Return the last header of each name, whatever its case."""
-    return dict({name.lower(): (name, value) for each in headers for name, value in each.items()}.values())
+    by_lower_name = {name.lower(): (name, value) for mapping in headers for name, value in mapping.items()}
+    return dict(by_lower_name.values())
 
 
 def requests_of(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
     """Return a path's requests by their key, each with its own headers only."""
     headers = json.loads(service.value(HEADERS, "{}"))
-    settings = {MAIN: {key: service.value(key) for key in service.settings}} | {
-        key: json.loads(service.value(key)) for key in (READ_BACK, LOGIN) if service.has(key)
-    }
-    if body := service.value(f"{LOGIN}.body"):
-        settings[LOGIN]["body"] = body
-        if not is_json(body):
+    settings = {MAIN: {key: service.value(key) for key in service.settings}}
+    for key in (READ_BACK, LOGIN):
+        if service.has(key):
+            settings[key] = json.loads(service.value(key))
+    if login_body := service.value(f"{LOGIN}.body"):  # stored apart, because it has the password
+        settings[LOGIN]["body"] = login_body
+        if not is_json(login_body):
             headers[LOGIN] = merged_headers({"Content-Type": "application/x-www-form-urlencoded"}, headers[LOGIN])
-    return {key: Request(each, headers.get(key, {}), trust) for key, each in settings.items()}
+    return {key: Request(settings[key], headers.get(key, {}), trust) for key in settings}

@@ -1,4 +1,11 @@
-"""Finds the stores, which packages name in the entry point `chaosblink.stores`."""
+"""Looks up the stores: the databases that our clients can write to and read back.
+
+Each product registers a subclass of `Store` under the entry point `chaosblink.stores`, with the name of its component
+(its kind of server). The history calls a store by that name. If the product is split into shards that each have their
+own leader ("sets"), every shard is a store of its own, with a number from 1: `cache-1`, `cache-2`.
+
+A `Spec` has the servers, addresses and accounts of the platform under test.
+"""
 
 from __future__ import annotations
 
@@ -31,36 +38,55 @@ def names() -> list[str]:
 
 
 def is_store(name: str) -> bool:
-    """Return whether a name in the history is a store's, or that of one of its sets."""
-    return name.partition("-")[0] in names()
+    """Return whether a name in the history is that of a store or a shard, and not something like `login`."""
+    return _component_of(name) in names()
 
 
 def kind(component: str) -> type[Store] | None:
-    """Return a component's store; None if it is not one, PlatformError if it is incomplete."""
+    """Return a component's subclass of `Store`; None if it has none, PlatformError if the class is incomplete."""
     return components.store_class(component) if component in names() else None
 
 
 def of(spec: Spec, store: str) -> Store:
     """Return a store by its name in the history; ValueError if there is none."""
-    if not (store_class := kind(store.partition("-")[0])):
+    store_class = kind(_component_of(store))
+    if not store_class:
         raise ValueError(f"unknown store {store!r}")
     return store_class(spec, store)
 
 
 def written_to(spec: Spec) -> list[str]:
-    """Return the names of all stores that a platform has; each set is one."""
-    stores: list[str] = []
-    for name in (name for name in spec.services or spec.routes if spec.of(name)):
-        if store := kind(name):
-            sets = sorted({each.ordinal + 1 for each in spec.of(name)})
-            stores += [f"{name}-{number}" for number in sets] if store.server.has_sets else [name]
-    return stores
+    """Return the names of all stores that the platform has, with one for each shard."""
+    reachable_components = spec.services or spec.routes  # a spec without services has its addresses in `routes`
+    store_names: list[str] = []
+    for component in reachable_components:
+        servers = spec.of(component)
+        if not servers:
+            continue
+        store_class = kind(component)
+        if not store_class:
+            continue
+        if store_class.server.has_sets:
+            shard_numbers = sorted({server.ordinal + 1 for server in servers})  # equal ordinals form a shard
+            store_names += [f"{component}-{number}" for number in shard_numbers]
+        else:
+            store_names.append(component)
+    return store_names
 
 
 @contextmanager
-def guarded(spec: Spec, written: Iterable[str]) -> Iterator[None]:
-    """Enter `Store.guarding` for each store among these names."""
-    with ExitStack() as guards:
-        for name in filter(is_store, dict.fromkeys(written)):
-            guards.enter_context(of(spec, name).guarding())
+def protect_servers(spec: Spec, store_names: Iterable[str]) -> Iterator[None]:
+    """Let each of these stores protect its servers from this process's clients during the block.
+
+    For example, a store may cancel the writes that our clients have abandoned. Names of other things are ignored.
+    """
+    with ExitStack() as protections:
+        for name in dict.fromkeys(store_names):
+            if is_store(name):
+                protections.enter_context(of(spec, name).guarding())
         yield
+
+
+def _component_of(store: str) -> str:
+    """Return `cache` for `cache` and for `cache-2`."""
+    return store.partition("-")[0]

@@ -24,7 +24,8 @@ class PatientWriter:
     """An ordinary writer without its deadline."""
 
     def __init__(self, writer: Path) -> None:
-        self._writer, self.op = writer, writer.op
+        self._writer = writer
+        self.op = writer.op
 
     async def open(self) -> None:
         await self._writer.open()
@@ -41,23 +42,25 @@ class PatientWriter:
 
 
 class DirectWriters(Path):
-    """A pool of patient writers that bypass the service. Each stays with the leader that it found until it fails."""
+    """A pool of patient writers that bypass any proxy. Each stays with the leader that it found until a write fails."""
 
     def __init__(self, writer_at_leader: Callable[[], Awaitable[Path]], connections: int, judge: Path) -> None:
         """`judge` is a writer of the same store that never writes. It only classifies the errors of the others."""
-        self._writer_at_leader, self._judge, self.op = writer_at_leader, judge, judge.op
-        self._kept = Kept(self._connect, connections, RETRY_AFTER_S, full=True)
+        self._writer_at_leader = writer_at_leader
+        self._judge = judge
+        self.op = judge.op
+        self._pool = Kept(self._connect, limit=connections, apart_s=RETRY_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""
-        writer = await self._kept.take()
+        writer = await self._pool.take()
         try:
             await writer.operate(attempt)
         except BaseException:
-            self._kept.drop()
+            self._pool.drop()
             await _close(writer)
             raise
-        self._kept.give(writer)
+        self._pool.give(writer)
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         if isinstance(error, Refused):
@@ -65,7 +68,7 @@ class DirectWriters(Path):
         return self._judge.verdict(error, attempt)
 
     async def close(self) -> None:
-        for writer in (self._judge, *self._kept.idle()):
+        for writer in (self._judge, *self._pool.idle()):
             await _close(writer)
 
     async def _connect(self) -> Path:

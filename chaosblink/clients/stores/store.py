@@ -1,7 +1,14 @@
 """The base class that a product implements so that its data can be tested, like Jepsen's `client` and `db`.
 
-A store's writers each add unique ids. After the fault, the ids are read back from every server and compared with the
-history. A stock client is a usual client library with its default settings, which writes beside our own writers.
+During a round (one execution of a fault), a store's writers each add unique ids. Afterwards, the ids are read back from
+every server and compared with the history. Terms:
+
+- A path is one kind of client of a store: `persistent` keeps its connections, and `fresh` opens one for each write.
+- A patient path has no deadline, so it can receive a late acknowledgement from a deposed leader.
+- A stock client is a usual client library with its default settings, which writes beside our own writers.
+- A set is a shard with its own leader. Each set is a store of its own.
+- The service is the address that applications use, often a proxy.
+- The entry is the product's section in the platform file, in which users describe their servers.
 """
 
 from __future__ import annotations
@@ -24,8 +31,9 @@ from chaosblink.history import DIRECT, STOCK_ID, THROUGH_EDGE, kind_of
 from chaosblink.instances import Instance, PlatformError, Service
 
 METHODS = ("writer", "ids", "clean")
+"""The methods that every store must implement."""
 PATHS = ("persistent", "fresh")
-"""What every store must have, because the promises about outage and loss depend on it."""
+"""The paths that every store must have, because they measure outages and lost writes."""
 CHECK = "check"
 """The id that `Store.check` writes."""
 WRITE_WITHIN_S = 15.0
@@ -123,19 +131,22 @@ class Store(Reader):
     @classmethod
     def lacks(cls) -> str:
         """Return what the class still needs to be a store; empty if it is complete."""
-        if methods := [f"the method `{each}`" for each in METHODS if getattr(cls, each) is getattr(Store, each)]:
-            return f"add {' and '.join(methods)}"
-        if paths := [f"the path `{each}`" for each in PATHS if each not in cls.server.intervals]:
-            return f"add {' and '.join(paths)} to its server's `intervals`"
-        if bool(cls.server.leading) == cls.server.all_write:
+        inherited = [name for name in METHODS if getattr(cls, name) is getattr(Store, name)]
+        if inherited:
+            return "add " + " and ".join(f"the method `{name}`" for name in inherited)
+        missing_paths = [f"the path `{name}`" for name in PATHS if name not in cls.server.intervals]
+        if missing_paths:
+            return f"add {' and '.join(missing_paths)} to its server's `intervals`"
+        has_leader = bool(cls.server.leading)
+        if has_leader == cls.server.all_write:  # exactly one of the two must hold
             return "name the role that accepts writes in its server's `leading`, or else set `all_write`"
         return ""
 
     @property
     def servers(self) -> list[Instance]:
-        """Its servers, where they are now."""
-        every = self.spec.of(self.server.name)
-        return [one for one in every if self.name in (one.component, f"{one.component}-{one.ordinal + 1}")]
+        """Its servers, at their current addresses. Set N consists of those with the ordinal N - 1."""
+        of_component = self.spec.of(self.server.name)
+        return [one for one in of_component if self.name in (one.component, f"{one.component}-{one.ordinal + 1}")]
 
     def option(self, key: str) -> str:
         """Return the value of one of its `options` in the platform file."""
@@ -171,7 +182,10 @@ class Store(Reader):
         raise NotImplementedError
 
     def guarding(self) -> AbstractContextManager[None]:
-        """Protect the servers from a client process meanwhile. It is entered before any thread or event loop starts."""
+        """Return a context that protects the servers from our clients, as by cancelling the writes that they abandon.
+
+        A client process enters it before it starts any thread or event loop.
+        """
         return nullcontext()
 
     def clean(self, leader: Instance) -> None:
@@ -179,9 +193,12 @@ class Store(Reader):
         raise NotImplementedError
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:  # noqa: ARG002
-        """Ask the servers what the run's writes would do there, without writing. `check` follows if none objects."""
+        """Return what may go wrong if the run writes to these servers. It is called before `check`, and writes nothing.
+
+        By default, it only proves that the account may read and remove our data.
+        """
         self.ids(leader)
-        self.clean(leader)  # nothing is written that cannot be read and removed
+        self.clean(leader)
         return ()
 
     def renew_credentials(self) -> bool:
@@ -202,7 +219,7 @@ class Store(Reader):
         try:
             asyncio.run(asyncio.wait_for(self._write_one(), WRITE_WITHIN_S))
             if CHECK not in self.ids(leader):
-                with suppress(Exception):  # the id is wherever the Service leads
+                with suppress(Exception):  # the id went to some other server, so try to remove it through the service
                     self.clean(replace(leader, name="service", address=self.service.address, port=self.service.port))
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
         except TimeoutError:
@@ -211,10 +228,11 @@ class Store(Reader):
             self.clean(leader)
 
     async def _write_one(self) -> None:
-        writer, now = self.writer(PathSpec(f"{self.name}/persistent", 0, 1000 * WRITE_WITHIN_S)), time.monotonic_ns()
+        writer = self.writer(PathSpec(f"{self.name}/persistent", interval_ms=0, deadline_ms=1000 * WRITE_WITHIN_S))
+        now = time.monotonic_ns()
         await writer.open()
         try:
-            await writer.operate(Attempt(CHECK, now, now, WRITE_WITHIN_S))
+            await writer.operate(Attempt(CHECK, due=now, start=now, deadline_s=WRITE_WITHIN_S))
         finally:
             await writer.close()
 
@@ -240,23 +258,26 @@ class Store(Reader):
 
 
 def _without_deadline(store: Store, path: PathSpec) -> Path:
-    return PatientWriter(store.writer(replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NEVER_S)))
+    """Return a patient writer that is made of the store's `persistent` one."""
+    persistent = replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NEVER_S)
+    return PatientWriter(store.writer(persistent))
 
 
 async def _writer_at_leader(store: Store, path: PathSpec) -> Path:
     """Return a patient writer that knows only the current leader; Refused if no server leads."""
-    known = store.spec.known
+    credentials = store.spec.known
+    writing_role = store.server.leading or "active"  # without a leader, every active server takes writes
     for server in store.servers:
-        answer = await asyncio.to_thread(asking.answer, store.server, server, known, LEADER_WITHIN_S)
-        if answer.role == (store.server.leading or "active"):
+        answer = await asyncio.to_thread(asking.answer, store.server, server, credentials, LEADER_WITHIN_S)
+        if answer.role == writing_role:
             return _without_deadline(_with_only(store, server), path)
     raise Refused("no-leader")
 
 
 def _with_only(store: Store, leader: Instance) -> Store:
     """Return the store as if the leader were its service and its only server."""
-    others = [each for each in store.spec.instances if each.component != leader.component]
-    services = store.spec.services | {
-        store.server.name: replace(store.service, address=leader.address, port=leader.port)
-    }
-    return type(store)(replace(store.spec, instances=[leader, *others], services=services), store.name)
+    other_components = [server for server in store.spec.instances if server.component != leader.component]
+    service_at_leader = replace(store.service, address=leader.address, port=leader.port)
+    services = store.spec.services | {store.server.name: service_at_leader}
+    spec = replace(store.spec, instances=[leader, *other_components], services=services)
+    return type(store)(spec, store.name)
