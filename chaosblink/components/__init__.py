@@ -1,7 +1,8 @@
-"""Finds the components: the kinds of server that packages add through entry points. Each is imported on demand.
+"""Looks up the components: the kinds of server, such as a database or a proxy, that chaosblink can observe.
 
-A component is a subclass of `Server`, and a store is a component to which the run's clients write. A platform file
-describes the user's servers, with one entry for each component.
+A component is a subclass of `Server`, which a package registers as an entry point; it is imported on first use. A store
+is a component to which our clients write. Users describe their servers in a platform file, which has a section (an
+`Entry`) for each component. A `Target` is the running platform under test.
 """
 
 from __future__ import annotations
@@ -20,9 +21,10 @@ LEADING = frozenset({"leader", "primary", "master"})
 
 
 class _Installed(Mapping[str, type[Server]]):
-    """The classes of the entry points `chaosblink.components`, and the servers of `chaosblink.stores`.
+    """Maps a component's name to its class, from the entry points `chaosblink.components` and `chaosblink.stores`.
 
-    It also finds the classes for a platform file's `servers`, but does not list them.
+    Users may also list servers of unknown products under `servers` in their platform file. The classes for those
+    (`other_servers.py`) can be looked up here, but are left out when one iterates.
     """
 
     def __getitem__(self, name: str) -> type[Server]:
@@ -41,19 +43,21 @@ class _Installed(Mapping[str, type[Server]]):
 
 
 KNOWN = _Installed()
+"""The class of every component, by its name."""
 
 
 def describable() -> list[str]:
-    """Return the kinds of server that a platform file can describe: stores, and components that declare an entry."""
+    """Return the components that a platform file can describe: stores, and those with their own subclass of `Entry`."""
     return [name for name in KNOWN if name in installed("stores") or KNOWN[name].entry is not Entry]
 
 
 def entry_of(name: str) -> type[Entry]:
-    """Return what a platform file may say about a kind of server; a store's `options` are settings too."""
+    """Return a component's `Entry` class. For a store, that is a new subclass which adds its `options`."""
     declared = KNOWN[name].entry
-    options = {} if name in installed("components") or other_servers.class_of(name) else load("stores", name).options
-    settings = {key: Setting("one line of text", default=default) for key, default in options.items()}
-    return type(declared.__name__, (declared,), {"settings": {**settings, **declared.settings}})
+    is_store = name not in installed("components") and not other_servers.class_of(name)
+    options = load("stores", name).options if is_store else {}
+    option_settings = {key: Setting("one line of text", default=default) for key, default in options.items()}
+    return type(declared.__name__, (declared,), {"settings": {**option_settings, **declared.settings}})
 
 
 def classes(target: Target) -> Mapping[str, type[Server]]:
@@ -68,5 +72,7 @@ def of(target: Target, name: str) -> Server:
 
 
 def store_for(name: str) -> str:
-    """Return the component whose writes show a fault in this one: the store behind it, or else itself."""
-    return (name in KNOWN and KNOWN[name].store_behind) or name
+    """Return the component whose writes show a fault in this one: for a proxy, the store behind it; else itself."""
+    if name in KNOWN and KNOWN[name].store_behind:
+        return KNOWN[name].store_behind
+    return name

@@ -16,6 +16,7 @@ from chaosblink.instances import Instance
 from chaosblink.recording.verdicts import says_lost
 
 WRONG_ACCOUNT = "correct the account in {accounts}"
+"""The remedy that products share for a refused login."""
 
 
 class Cause(Enum):
@@ -36,7 +37,7 @@ class Failure:
     bound: Any
     experiment: str = ""
     restarted: bool | None = None
-    """Whether the old leader led again before any other did; None if the round shows no new leader."""
+    """Whether the old leader led again before any other did; None if no server led after the fault."""
     lost: int | None = None
     """The most acknowledged writes that a server lacks; None if the checker returned only a sentence."""
     causes: frozenset[Cause] | None = None
@@ -49,7 +50,7 @@ class Failure:
 
 
 class Likely(str):
-    """A product's advice on a failure. It is one text, and a diagnosis shows its cause apart from its fix."""
+    """A product's advice on a failure: a string, which also keeps its `parts` so that a report can show them apart."""
 
     parts: list[str]
 
@@ -64,22 +65,24 @@ class Advice:
     """Remedies for a product's errors. A subclass names the settings that explain a failure."""
 
     remedies: Mapping[str, str] = field(default_factory=dict)
-    """The next step by a pattern of a server's words that have one cause; the first that an error contains counts.
+    """Maps a regular expression for an error message to the user's next step. The first that matches counts.
 
-    `{accounts}` and `{clients}` stand for those of `PlaceAdvice`.
+    A step may have the placeholders `{accounts}` and `{clients}`, which are filled in from `PlaceAdvice`.
     """
     if_it_hangs_up: str = ""
     """The likely cause if a server closes a connection without a reason."""
     helps: Mapping[str, str] = field(default_factory=dict)
-    """What a server needs after a start, by a pattern of the reason why it is not in service."""
+    """Maps a regular expression for why a server is not in service to the manual step that it needs."""
     if_silent: str = "a timeout for connecting and for each request"
     """What its clients need so that they give up on a machine that has fallen silent."""
     signs: Mapping[Cause, str] = field(default_factory=dict)
-    """For each cause, a pattern of the words with which this product's servers name it."""
+    """For each cause, a regular expression for the error messages with which this product reports it."""
 
     def causes_in(self, messages: Collection[str]) -> frozenset[Cause]:
-        """Return the causes that these answers of servers name."""
-        return frozenset(cause for cause, sign in self.signs.items() if any(re.search(sign, each) for each in messages))
+        """Return the causes that these error messages report."""
+        return frozenset(
+            cause for cause, pattern in self.signs.items() if any(re.search(pattern, message) for message in messages)
+        )
 
     def causes(self, failure: Failure) -> frozenset[Cause]:
         """Return a failure's causes. Callers of earlier releases give only its sentence."""
@@ -90,7 +93,7 @@ class Advice:
         return next((step for pattern, step in self.helps.items() if re.search(pattern, why)), "")
 
     def hazard(self, output_of: Callable[[list[str]], str]) -> str:  # noqa: ARG002
-        """Return what else a server's fault may harm, as the rest of a sentence about it; empty if nothing.
+        """Return what else a fault in one server may harm, as words that follow its name; empty if nothing.
 
         `output_of` runs a command in the server's container or on its machine.
         """
@@ -103,12 +106,14 @@ class Advice:
 
 @dataclass(frozen=True, slots=True)
 class PlaceAdvice:
-    """The part of a remedy that depends on where the servers run; a target may have its own as `advice`."""
+    """The parts of a remedy that depend on where the servers run: on this machine, on hosts or in a cluster."""
 
     accounts: str = "the platform file"
+    """Where the user has put the accounts."""
     clients: str = "this machine"
+    """Where our clients run."""
     if_unreachable: str = "check the address, and any firewall on the way"
     if_it_hangs_up: Callable[[list[Instance]], str] = lambda _servers: ""
-    """Returns why these servers close connections, if the place shows the cause."""
+    """Returns why these servers close connections, if their environment shows the cause."""
     warnings: Callable[[str], list[str]] = lambda _kind: []
-    """Returns what the place itself will do wrong when a server of this kind fails."""
+    """Returns what the environment itself will do wrong when a server of this kind fails."""

@@ -1,8 +1,8 @@
-"""Puts a question to one server, with a timeout.
+"""Asks one server (an `Instance`) for its state, with a timeout.
 
-A `Question` makes a `Link`, which is a connection to that server. The observer keeps its links and calls
-`reply_or_error`. The other functions connect, ask once and close. `known` has the CA and the accounts that a question
-may need.
+A `Question` is a query in the product's protocol, such as an HTTP GET of its health page. Its method `link` returns a
+connection to one server, and may need the CA and the accounts in `known`. The observer, which polls the servers during
+a fault, keeps its links and calls `reply_or_error`. The other functions connect, ask once and close.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def _give_up(link: Link, pending: asyncio.Future[Any]) -> None:
     pending.add_done_callback(lambda late: late.cancelled() or late.exception())
 
 
-async def _once(link: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
+async def _ask_and_close(link: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
     try:
         return await reply_or_error(link, within_s)
     finally:
@@ -60,17 +60,20 @@ async def _once(link: Link, within_s: float) -> tuple[Any | None, BaseException 
 
 def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
     """Return the instance's reply over a new connection, or None if it does not arrive in time."""
-    return asyncio.run(_once(question.link(instance, known), within_s))[0]
+    reply, _ = asyncio.run(_ask_and_close(question.link(instance, known), within_s))
+    return reply
 
 
 def reply_or_raise(question: Question, instance: Instance, known: Known, within_s: float) -> Any:
     """Like `reply_once`, but raise the client library's error, or TimeoutError."""
-    reply, error = asyncio.run(_once(question.link(instance, known), within_s))
+    reply, error = asyncio.run(_ask_and_close(question.link(instance, known), within_s))
     if error is not None:
         raise error
     return reply
 
 
 def answer(server_class: ServerClass, instance: Instance, known: Known, within_s: float) -> Answer:
-    """Return the instance's current role and views; the role is "" if it does not answer."""
-    return server_class.understood(reply_once(server_class.asks(known), instance, known, within_s), instance, known)
+    """Return the instance's role and the leaders that it sees; the role is "" if it does not answer."""
+    question = server_class.asks(known)
+    reply = reply_once(question, instance, known, within_s)
+    return server_class.understood(reply, instance, known)

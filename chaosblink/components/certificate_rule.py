@@ -1,7 +1,7 @@
 """The conformance rule that every product with TLS has: no certificate has expired, or is about to.
 
-A product builds its rule with `certificate_rule`. It passes a function that fetches one server's certificate, usually
-through `presented`.
+A conformance rule only reads a running cluster, and yields what would spoil a failover. A product builds this one with
+`certificate_rule`. It passes a reader, a function that fetches one server's certificate, usually through `presented`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ def presented(
     that the server has no TLS, the result is None.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     if own:
         context.load_cert_chain(own)
     with socket.create_connection((server.address, server.port), PATIENCE_S) as plain:
@@ -59,30 +60,51 @@ def presented(
             certificate = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
             with suppress(OSError):  # a server logs an error if the connection just ends
                 secured.unwrap()
-    trusted = Path(ca_file).read_bytes() if ca_file else b""
-    cas = x509.load_pem_x509_certificates(trusted) if 0 < trusted.count(b"BEGIN CERT") <= _MOST_OWN_CAS else []
-    issuers = [each for each in cas if each.subject == certificate.issuer and each != certificate]
-    return Presented(certificate, max(issuers, key=lambda each: each.not_valid_after_utc, default=None))
+    return Presented(certificate, _issuer_among_own_cas(certificate, ca_file))
+
+
+def _issuer_among_own_cas(certificate: x509.Certificate, ca_file: str) -> x509.Certificate | None:
+    """Return the user's CA that has issued a certificate. If the CA was renewed, return its latest certificate."""
+    pem = Path(ca_file).read_bytes() if ca_file else b""
+    has_own_cas = 0 < pem.count(b"BEGIN CERT") <= _MOST_OWN_CAS
+    cas = x509.load_pem_x509_certificates(pem) if has_own_cas else []
+    issuers = [ca for ca in cas if ca.subject == certificate.issuer and ca != certificate]
+    return max(issuers, key=lambda ca: ca.not_valid_after_utc, default=None)
 
 
 def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None], reload: str) -> Rule:
-    """Return a component's rule; `reload` says how a running server gets its new certificate."""
-    title, effect = "No certificate is about to expire", "clients will refuse a server whose certificate has expired"
-    texts = title, effect, f"renew it, then {reload}", experiment
-    return Rule(f"{kind}-certificate", SILENT, *texts, lambda servers: _expiring(servers, reader), Step.REACH)
+    """Return the rule for the product `kind`.
+
+    `experiment` is the fault experiment that would show the harm. `reload` tells the user how a running server gets its
+    new certificate.
+    """
+    return Rule(
+        name=f"{kind}-certificate",
+        question=SILENT,  # the heading under which the output lists it
+        title="No certificate is about to expire",
+        effect="clients will refuse a server whose certificate has expired",
+        fix=f"renew it, then {reload}",
+        experiment=experiment,
+        check=lambda servers: _expiring(servers, reader),
+        step=Step.REACH,
+    )
 
 
 def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
-    if servers.is_endpoint:  # its provider renews it
+    """Yield a finding for each certificate of a server or of its CA that has expired, or soon will."""
+    if servers.is_endpoint:  # a managed service, whose provider renews the certificates
         raise NotApplicable
+    # A server may have failed to tell its role just because its certificate has expired, so we ask that one too.
     asked = [server for server, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
-    certificates = {name: pair for name, pair in replace(servers, answers={}).each(reader, asked).items() if pair}
-    if not certificates and not servers.gaps:
+    without_roles = replace(servers, answers={})  # otherwise `each` would skip a server that has told no role
+    certificates = {name: pair for name, pair in without_roles.each(reader, asked).items() if pair}
+    all_were_read = not servers.gaps
+    if not certificates and all_were_read:  # no server uses TLS
         raise NotApplicable
     for name, (own, issuer) in certificates.items():
         # A short life is deliberate only if the other servers have it too.
-        usual = max(_life(pair.own) for pair in certificates.values() if pair.own.issuer == own.issuer)
-        yield from _if_overdue(f"the certificate of {name}", own, usual)
+        usual_life = max(_life(pair.own) for pair in certificates.values() if pair.own.issuer == own.issuer)
+        yield from _if_overdue(f"the certificate of {name}", own, usual_life)
         if issuer:
             fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"
             yield from _if_overdue("the CA's certificate", issuer, _life(issuer), fix)
@@ -94,7 +116,8 @@ def _life(certificate: x509.Certificate) -> timedelta:
 
 def _if_overdue(what: str, certificate: x509.Certificate, life: timedelta, fix: str = "") -> Found:
     """Yield a finding if a certificate has expired, and a risk if little of its usual `life` is left."""
-    end, now = certificate.not_valid_after_utc, datetime.now(UTC)
+    end = certificate.not_valid_after_utc
+    now = datetime.now(UTC)
     if end <= now:
         yield Finding(f"{what} expired on {end:%Y-%m-%d at %H:%M} UTC", fix)
     elif end - now < min(_MOST_NOTICE, _LAST_SHARE * life):

@@ -1,4 +1,7 @@
-"""What the full-disk fault needs to know about a product. A `Server` names its subclass as `disk`."""
+"""A product's hooks for the fault that fills one server's disk.
+
+A product's `Server` class names its subclass of `Disk` in its attribute `disk`, if the defaults do not fit.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,12 @@ class Disk:
         self._client = client
 
     def lacks(self) -> str:
-        """Return what the server's settings lack for a full disk to affect it; empty if nothing, or if unknown."""
+        """Return the setting that the server needs for a full disk to affect it; empty if none is known."""
         return ""
 
     def prompt(self, is_full: bool) -> bool:  # noqa: ARG002
-        """Make a server that rarely writes notice whether its disk is full; return whether nothing is left to do."""
+        """Make an idle server write, so that it notices that its disk is now full, or has room again.
+
+        Return True if that is done or not needed, and False to be called again.
+        """
         return True

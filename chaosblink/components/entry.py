@@ -1,7 +1,13 @@
 """Declares a product's entry in a platform file, the YAML file in which users describe their servers.
 
-Each `Server` names a subclass of `Entry`. An entry has settings, which are plain text, and an account, whose values
-(password, token, CA) are read from variables, files or Secrets. Both end up in the `Service` that clients use.
+Each product's `Server` class names a subclass of `Entry`, and the file's loader calls its methods. An entry has:
+
+- settings, which are plain text in the file;
+- an account, whose values (password, token, CA) are read from variables, files or Kubernetes Secrets;
+- the keys of its place, which is where the servers run (on hosts, in containers or in pods). They are declared there.
+
+Settings and account end up in a `Service`, which tells our clients how to reach the product. A store is a product that
+holds data, and to which the clients write.
 """
 
 from __future__ import annotations
@@ -29,7 +35,7 @@ class Setting:
     default: str = ""
     required: bool = False
     from_account: bool = False
-    """Whether an account's value of the same name serves if the file has none."""
+    """Whether it falls back to the account's value of the same name, such as the user name in a Secret."""
     is_endpoint: bool = False
     """Whether it names a host and a port, which the place resolves like the entry's own service."""
     in_cluster: bool = True
@@ -65,13 +71,14 @@ class Url:
 
 def refuse_unknown_security(options: Mapping[str, str], known: Collection[str]) -> None:
     """Raise ValueError for an option that may protect the password, and that our clients would ignore."""
-    for name in (each for each in options if each not in known and _ABOUT_SECURITY.fullmatch(each)):
-        raise ValueError(f"its option {name} is not supported, so no password was sent; use a URL without it")
+    for name in options:
+        if name not in known and _ABOUT_SECURITY.fullmatch(name):
+            raise ValueError(f"its option {name} is not supported, so no password was sent; use a URL without it")
 
 
 def with_system_ca(values: Values, wanted: bool) -> Values:
     """Return an entry's values with the system's CAs, if it needs some and has none of its own."""
-    from chaosblink.components.tls import system_certificates  # a guardian should not load OpenSSL
+    from chaosblink.components.tls import system_certificates  # small helper processes should not load OpenSSL
 
     return values | {CA: system_certificates()} if wanted and CA not in values else values
 
@@ -95,7 +102,7 @@ class Entry:
     account_of: ClassVar[str] = ""
     """The product whose account and settings this one uses; the file must describe that too."""
     has_data: ClassVar[bool] = True
-    """Whether it is a store, so that its entry takes `hand_over`."""
+    """Whether it is a store, so that its entry takes `hand_over`, the user's command for a planned switchover."""
     takes_may_lose: ClassVar[bool] = True
     """Whether its entry may tolerate the loss of the last writes."""
     schemes: ClassVar[Mapping[str, int]] = {}
@@ -105,7 +112,7 @@ class Entry:
     usual_budget: ClassVar[int] = 0
     """The default of its setting `connection_budget`; 0 if it has none."""
     counts_connections: ClassVar[bool] = False
-    """Whether its writers keep that budget themselves, because its servers hold connections that we have closed."""
+    """Whether its writers enforce that budget themselves. They must if a server keeps connections that we closed."""
 
     @classmethod
     def from_url(cls, url: Url) -> Values:
@@ -117,7 +124,7 @@ class Entry:
 
     @classmethod
     def from_caller(cls, written: Mapping[str, Any]) -> Values:  # noqa: ARG003
-        """Return what the caller's variables demand of an entry without a URL, in the form of `from_url`."""
+        """Return the values that the user's environment variables add to an entry without a URL, as `from_url` does."""
         return {}
 
     @classmethod
@@ -141,7 +148,8 @@ class Entry:
         """
         only_in_file = {name for name, setting in cls.settings.items() if not setting.from_account}
         account = {name: value for name, value in found.items() if name not in only_in_file}
-        return {**account, **named, **{name: written[name] for name in cls.settings if written.get(name)}}
+        settings = {name: written[name] for name in cls.settings if written.get(name)}
+        return {**account, **named, **settings}
 
     @classmethod
     def needed(cls, values: Values) -> tuple[str, ...]:  # noqa: ARG003
@@ -155,7 +163,7 @@ class Entry:
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
-        """Return a `Service`'s settings, and the content of its private files. `host` is the service's DNS name."""
+        """Split the values into a `Service`'s settings and its secrets. `host` is the service's DNS name."""
         defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
         settings = {name: value for name, value in values.items() if name in cls.settings}
         secrets = {name: value for name, value in values.items() if name not in cls.settings}

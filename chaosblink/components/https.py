@@ -1,6 +1,7 @@
-"""HTTP(S) to the platform by IP address. Certificates are checked against its CA and the given host name.
+"""Makes blocking HTTP(S) clients that reach one server by its IP address, for checks and conformance rules.
 
-`trust_env=False` in each client: the caller's proxies, `~/.netrc` and CAs are not for the platform's own addresses.
+A certificate is checked against the platform's own CA and a given host name. Each client has `trust_env=False`, because
+the user's proxies, `~/.netrc` and CAs are not meant for the platform's addresses.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from chaosblink.instances import authority
 
 
 class Trusting(Protocol):
-    """Anything that names the platform's CA file: a target or a route."""
+    """Any object that names the file of the platform's CA."""
 
     @property
     def ca_file(self) -> Path | str:
@@ -41,19 +42,19 @@ def plain(address: str, port: int) -> httpx.Client:
 
 def client(target: Trusting, address: str, port: int, host: str = "", **settings: Any) -> httpx.Client:
     """Return a client for `https://address:port`; `host` is the name in SNI, certificate and Host header."""
-    opened = httpx.Client(
+    http = httpx.Client(
         base_url=f"https://{authority(address, port)}",
-        verify=_trust(str(target.ca_file)),
+        verify=_cached_tls_context(str(target.ca_file)),
         trust_env=False,
         **{"timeout": PATIENCE_S, **settings},
     )
     if host:
-        opened.headers["Host"] = host
-        opened.event_hooks = {"request": [lambda request: request.extensions.update(sni_hostname=host)]}
-    return opened
+        http.headers["Host"] = host
+        http.event_hooks = {"request": [lambda request: request.extensions.update(sni_hostname=host)]}
+    return http
 
 
-_trust = lru_cache(trust)
+_cached_tls_context = lru_cache(trust)
 
 
 class Named(HTTPAdapter):

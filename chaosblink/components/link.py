@@ -1,4 +1,7 @@
-"""The base of the connections over which a `Question` asks one server for its state."""
+"""The base class of the connections over which we poll one server for its role.
+
+Each kind of query (a `Question`, such as `Http`) has its own subclass of `Link`.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ with a load of twenty per core."""
 
 
 class Page(NamedTuple):
-    """The reply to `Http`."""
+    """The status and body of an HTTP reply."""
 
     status: int
     body: bytes

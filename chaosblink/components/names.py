@@ -1,7 +1,8 @@
-"""Follows host names, because a provider or Consul fails over by giving a name another address.
+"""A DNS cache for our clients, which stays fresh, because a provider or Consul fails over by changing a name's address.
 
-An application asks the name server for each connection. Our clients would then measure this machine's resolver, and a
-slow one would stall them. A thread therefore asks again and again, and a connection takes its latest answer.
+An application asks the name server for each connection. If our clients did that, they would measure this machine's
+resolver, and a slow one would stall them. So a thread for each name asks again and again, and a connection takes the
+latest answer.
 """
 
 from __future__ import annotations
@@ -20,9 +21,11 @@ ASK_EVERY_S = 0.25
 NO_SUCH_NAME = (socket.EAI_NONAME, socket.EAI_NODATA)
 
 _answers: dict[str, list[str]] = {}
-_followers: dict[str, threading.Thread] = {}
+"""The latest addresses of each name."""
+_refreshers: dict[str, threading.Thread] = {}
+# A forked child has none of these threads, so its cache would go stale.
 os.register_at_fork(after_in_child=_answers.clear)
-os.register_at_fork(after_in_child=_followers.clear)
+os.register_at_fork(after_in_child=_refreshers.clear)
 
 
 def is_address(host: str) -> bool:
@@ -36,7 +39,7 @@ def prepare(*hosts: str) -> None:
     """Wait for a first answer about each name, so that `addresses` never waits. It starts no thread."""
     for host in hosts:
         if host and not is_address(host) and host not in _answers:
-            _ask(host)
+            _resolve(host)
 
 
 def looked_up(host: str) -> list[str]:
@@ -50,10 +53,10 @@ def addresses(host: str) -> list[str]:
     if not host or is_address(host):
         return [host]
     prepare(host)
-    if host not in _followers:
-        follower = threading.Thread(target=_follow, args=(host,), daemon=True)
-        if _followers.setdefault(host, follower) is follower:
-            follower.start()
+    if host not in _refreshers:
+        refresher = threading.Thread(target=_keep_fresh, args=(host,), daemon=True)
+        if _refreshers.setdefault(host, refresher) is refresher:  # unless another thread was faster
+            refresher.start()
     return _answers[host]
 
 
@@ -67,26 +70,35 @@ def address(host: str) -> str:
 def certified(service: Service, at: str, port: int, usual: str) -> str:
     """Return the name that the certificate of the server at this address and port must have.
 
-    That is `usual`, unless the service lists several hosts: each of those has a certificate for its own name.
+    That is `usual`, unless the service's clients have a list of hosts and `usual` is merely the first of them. Each
+    listed host then has a certificate for its own name.
     """
-    entrances = service.entrances
-    if not service.has(LISTED) or usual != entrances[0][0]:
+    hosts_and_ports = service.entrances
+    if not service.has(LISTED):
         return usual
-    return next((host for host, own_port in entrances if own_port == port and at in (host, *addresses(host))), usual)
+    first_host, _ = hosts_and_ports[0]
+    if usual != first_host:
+        return usual
+    for host, host_port in hosts_and_ports:
+        if host_port == port and at in (host, *addresses(host)):
+            return host
+    return usual
 
 
-def _follow(host: str) -> None:
+def _keep_fresh(host: str) -> None:
     while True:
-        _ask(host)
+        _resolve(host)
         time.sleep(ASK_EVERY_S)
 
 
-def _ask(host: str) -> None:
-    """Store the resolver's answer. If it gives none, the last one stays: our resolver must not decide a verdict."""
+def _resolve(host: str) -> None:
+    """Cache a name's addresses. If the resolver fails, the last ones stay: that must not look like an outage."""
     try:
         records = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as error:
-        _answers[host] = [] if getattr(error, "errno", None) in NO_SUCH_NAME else _answers.get(host, [])
+        name_is_gone = getattr(error, "errno", None) in NO_SUCH_NAME
+        _answers[host] = [] if name_is_gone else _answers.get(host, [])
         return
-    family = min(each[0] for each in records)
-    _answers[host] = list(dict.fromkeys(str(each[4][0]) for each in records if each[0] == family))
+    preferred_family = min(family for family, *_ in records)  # IPv4 has the lower number
+    ips = [str(socket_address[0]) for family, *_, socket_address in records if family == preferred_family]
+    _answers[host] = list(dict.fromkeys(ips))

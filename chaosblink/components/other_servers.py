@@ -1,6 +1,8 @@
-"""The components for a platform file's `servers`: proxies, applications and others whose protocol is unknown.
+"""The components for servers whose protocol we do not know, such as the user's proxies and applications.
 
-Each entry `servers.NAME` is a component of its own. The component `servers` stands for every server in the file.
+A component is a subclass of `Server` that knows how to check one kind of server. Users list the unknown ones under
+`servers` in their platform file, so that faults can hit those too. Each entry `servers.NAME` becomes a component of its
+own (`OtherServer`). The component named `servers` stands for all servers in the file, of any kind (`EveryServer`).
 """
 
 from __future__ import annotations
@@ -27,40 +29,50 @@ def is_other(component: str) -> bool:
 
 
 class _NoClients(Entry):
+    """The keys of such an entry: it has no account, no address for clients and no data."""
+
     settings: ClassVar[Mapping[str, Setting]] = {}
     optional_account = ()
     has_service = has_data = takes_may_lose = False
 
 
 class OtherServer(Server):
-    """A server whose protocol is unknown. It is in service if it runs, and its place finds it ready."""
+    """A server whose protocol is unknown. We only check that its process runs."""
 
-    name, port = PREFIX, 0
+    name = PREFIX  # `class_of` makes a subclass with the full name
+    port = 0
     entry = _NoClients
 
     def answer(self, instance: Instance) -> Answer:
-        return Answer("active") if self.target.lifetime(instance) else Answer("", trouble="is down")
+        is_running = self.target.lifetime(instance)
+        return Answer(role="active") if is_running else Answer(role="", trouble="is down")
 
 
 class EveryServer(Server):
     """The whole platform, for faults that may hit any of its servers. It is redundant if every component is."""
 
-    name, title, port = SERVERS, "the servers", 0
+    name = SERVERS
+    title = "the servers"
+    port = 0
 
     def instances(self) -> list[Instance]:
         return self.target.instances()
 
     def neighbour(self, name: str) -> Server:
+        """Return another component of the platform, which may be one of those in this module."""
         other = class_of(name)
         return other(self.target) if other else super().neighbour(name)
 
     def examine(self) -> Findings:
-        names = list(self.target.parts or dict.fromkeys(each.component for each in self.instances()))
-        troubles = [redundancy.why for name in names if not (redundancy := self.neighbour(name).redundant()).ok]
-        return Findings(troubles, f"{len(self.instances())} in service")
+        """Return why each component that cannot lose a server now cannot."""
+        components_in_file = self.target.parts
+        names = list(components_in_file or dict.fromkeys(server.component for server in self.instances()))
+        redundancies = [self.neighbour(name).redundant() for name in names]
+        troubles = [redundancy.why for redundancy in redundancies if not redundancy.ok]
+        return Findings(troubles, summary=f"{len(self.instances())} in service")
 
     def waits(self) -> list[Wait]:
-        """Return those of every component, because the victim is not known yet."""
+        """Return the failover timeouts of every component, because it is not yet known which the fault will hit."""
         names = dict.fromkeys(each.component for each in self.instances())
         return [replace(wait, component=name) for name in names for wait in self.neighbour(name).waits()]
 

@@ -1,6 +1,8 @@
-"""Keeps a stale password from locking its account: after one refusal, no further server gets it.
+"""Keeps a stale password from locking its account: after one server has refused it, no further server gets it.
 
-This holds within `tried_once`. A round's clients run outside it, because they must retry as an application does.
+Our checks ask many servers in parallel, and each refusal may count towards a lockout. They run inside `tried_once`, and
+surround each login with `login`. The clients that measure a fault run outside it, because they must retry as an
+application does.
 """
 
 from __future__ import annotations
@@ -23,23 +25,26 @@ REFUSAL = re.compile(
 
 @dataclass
 class _Account:
-    """A user with a password, and what the servers have said about them."""
+    """A user with a password, and which servers have accepted or refused it."""
 
-    turn: threading.Lock = field(default_factory=threading.Lock)
+    first_login_lock: threading.Lock = field(default_factory=threading.Lock)
     accepted_at: set[Address] = field(default_factory=set)
     refusals: dict[Address, str] = field(default_factory=dict)
+    """The error message of each server that has refused it."""
     waiting_since: dict[int, float] = field(default_factory=dict)
-    """By thread, since when a login has been waiting for its turn."""
+    """By thread, since when a login has been waiting for the lock."""
     waited_s: float = 0
+    """The longest of the waits so far."""
 
     @contextmanager
     def login(self, address: Address, refused: Callable[[str], Exception]) -> Iterator[None]:
-        """Surround one login. Logins at servers that have not yet accepted the password take turns."""
-        with nullcontext() if address in self.accepted_at else self._own_turn():
+        """Surround one login. Logins at servers that have not yet accepted the password happen one at a time."""
+        with nullcontext() if address in self.accepted_at else self._one_at_a_time():
             if address in self.refusals:
                 raise refused(self.refusals[address])
             if self.refusals and address not in self.accepted_at:
-                raise refused(f"not asked, because another server said: {next(iter(self.refusals.values()))}")
+                first_refusal = next(iter(self.refusals.values()))
+                raise refused(f"not asked, because another server said: {first_refusal}")
             try:
                 yield
             except Exception as error:  # client libraries raise their own types
@@ -49,15 +54,18 @@ class _Account:
             self.accepted_at.add(address)
 
     @contextmanager
-    def _own_turn(self) -> Iterator[None]:
+    def _one_at_a_time(self) -> Iterator[None]:
+        """Hold the lock, and note how long this thread has waited for it."""
         self.waiting_since[threading.get_ident()] = time.monotonic()
-        with self.turn:
+        with self.first_login_lock:
             self.waited_s = self.longest_wait_s()
             del self.waiting_since[threading.get_ident()]
             yield
 
     def longest_wait_s(self) -> float:
-        return max([self.waited_s, *(time.monotonic() - since for since in self.waiting_since.copy().values())])
+        """Return the longest wait for the lock, including those that still go on."""
+        ongoing_s = [time.monotonic() - since for since in self.waiting_since.copy().values()]
+        return max([self.waited_s, *ongoing_s])
 
 
 _accounts: dict[tuple[str, str], _Account] | None = None
@@ -68,7 +76,9 @@ _accounts: dict[tuple[str, str], _Account] | None = None
 def tried_once() -> Iterator[None]:
     """Send each password to one new server at a time, and to none after its first refusal. Blocks may be nested."""
     global _accounts
-    outer, _accounts = _accounts, {} if _accounts is None else _accounts
+    outer = _accounts
+    if outer is None:
+        _accounts = {}
     try:
         yield
     finally:
@@ -85,5 +95,5 @@ def login(
 
 
 def longest_wait_s() -> float:
-    """Return how long a login has waited for its turn at most. That time does not count against its server."""
+    """Return the longest time that a login has waited for other logins. Callers extend their deadlines by it."""
     return max((each.longest_wait_s() for each in (_accounts or {}).copy().values()), default=0)

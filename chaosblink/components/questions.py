@@ -1,6 +1,7 @@
-"""The questions that ask a server for its role, and the types of their answers. Nothing here opens a connection.
+"""The queries ("questions") that ask a server for its role, and the types of their answers.
 
-A product's `Server` chooses a `Question`, and turns the raw reply into an `Answer`. A question's `link` returns the
+A component is a kind of server, and an instance is one server of it. The component's `Server` class chooses a
+`Question`, and turns the raw reply into an `Answer`. A question only describes the query; its method `link` returns the
 connection over which it is asked. The links are imported on demand, because aiohttp is slow to import.
 """
 
@@ -21,17 +22,19 @@ from chaosblink.instances import Instance, Service, authority, name_at
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """An instance's role, and the leader it sees for each cluster, by the component's name or as `set-1`."""
+    """What an instance reports about itself."""
 
     role: str
+    """Such as `primary` or `active`; empty if it did not answer."""
     views: dict[str, str] = field(default_factory=dict)
+    """The leader that it sees in each cluster that it watches. The key is a component, or `set-1` for shard 1."""
     version: str = ""
     """Set if the answer includes it."""
     attached: bool = True
     """False for a follower that is not connected to a leader."""
     identity: str = ""
-    """What the server calls itself when it acknowledges a write, if not its name. Behind an endpoint, it must differ
-    between servers, because only that shows a failover."""
+    """What the server calls itself when it acknowledges a write, if not its name. A managed service hides its servers
+    behind one address, so only a change of this value shows its failover."""
     trouble: str = field(default="", compare=False)
     """Why it is not in service, to follow its name in a sentence; `Server.answer` sets it."""
 
@@ -47,7 +50,7 @@ class Question:
     """A query in some protocol. A product with a protocol of its own has a subclass with its own `link`."""
 
     needs: tuple[str, ...] = ()
-    """The files that it needs if the component has no service: the platform's CA, or secrets."""
+    """The names of the CA or secret files that it needs if the component has no `Service` with an account."""
 
     def link(self, instance: Instance, known: Known) -> Link:
         """Return a link to this instance; OSError or PlatformError if a secret cannot be read."""
@@ -78,14 +81,16 @@ class Http(Question):
     def link(self, instance: Instance, known: Known) -> Link:
         from chaosblink.components.standard_links import HttpLink
 
-        place = f"{authority(instance.address, instance.port)}{self.path}"
+        url = f"{authority(instance.address, instance.port)}{self.path}"
         if not self.host:
-            return HttpLink(f"http://{place}", "", "", self.body, dict(self.headers))
+            return HttpLink(f"http://{url}", host="", ca_file="", body=self.body, headers=dict(self.headers))
         if service := known.services.get(instance.component):
-            host, ca_file = names.certified(service, instance.address, instance.port, self.host), service.ca_file
+            name_in_certificate = names.certified(service, instance.address, instance.port, self.host)
+            ca_file = service.ca_file
         else:
-            host, ca_file = self.host, known.ca_file()
-        return HttpLink(f"https://{place}", host, ca_file, self.body, dict(self.headers))
+            name_in_certificate = self.host
+            ca_file = known.ca_file()
+        return HttpLink(f"https://{url}", name_in_certificate, ca_file, self.body, dict(self.headers))
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,13 +130,15 @@ Ask = Callable[[Question], Any]
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """What queries may need to know about the platform; each value is read on demand."""
+    """The credentials and addresses that a question may need. Most are functions, so that they are read on demand."""
 
     ca_file: Callable[[], str]
     secret: Callable[[str], str]
+    """Returns a secret by its name."""
     instances: Callable[[str], Iterable[Instance]]
+    """Returns a component's instances."""
     services: Mapping[str, Service] = field(default_factory=dict)
-    """A component without one is queried with the secrets that its question `needs`."""
+    """The address and account of each component. One that is missing here is asked with `ca_file` and `secret`."""
 
     def name_of(self, component: str, host: str, port: int = 0) -> str:
         """Return the component's instance at this address or host name, or the host itself if there is none."""

@@ -1,4 +1,8 @@
-"""Loads a component's subclass of `Server` from the entry points `chaosblink.components` and `chaosblink.stores`."""
+"""Loads the class of a component (a kind of server) from the entry points, and checks a third party's store class.
+
+An entry point of `chaosblink.components` names a subclass of `Server`. One of `chaosblink.stores` names a subclass of
+`Store`, for a product that our clients write to, and its attribute `server` is the component's class.
+"""
 
 from __future__ import annotations
 
@@ -28,12 +32,13 @@ def server_class(name: str, replacements: Mapping[str, Any] | None = None) -> An
 def store_class(name: str) -> Any:
     """Return the class that an entry point of `chaosblink.stores` names; PlatformError if it is incomplete."""
     store = load("stores", name)
-    if not (hasattr(store, "server") and hasattr(store, "lacks")):
-        lacking = "make it a subclass of Store, and set its `server`"
-    elif getattr(store.server, "name", "") != name or not (name.isascii() and name.isalpha() and name.islower()):
-        lacking = "give its entry point and its server one name, in lower-case letters"
+    is_lower_case_word = name.isascii() and name.isalpha() and name.islower()
+    if not (hasattr(store, "server") and hasattr(store, "lacks")):  # `Store` itself is in a package above this one
+        remedy = "make it a subclass of Store, and set its `server`"
+    elif getattr(store.server, "name", "") != name or not is_lower_case_word:
+        remedy = "give its entry point and its server one name, in lower-case letters"
     else:
-        lacking = store.lacks()
-    if lacking:
-        raise PlatformError(f"the store {name} cannot be used: {lacking}")
+        remedy = store.lacks()  # empty if the subclass implements all that it must
+    if remedy:
+        raise PlatformError(f"the store {name} cannot be used: {remedy}")
     return store

@@ -4,13 +4,15 @@ A conformance rule predicts from a running cluster's settings and state whether 
 is a function with `@rule` that gets `Servers`, and yields what it finds: a text or a `Finding` for something wrong, or
 one of the other records below. If it yields nothing wrong and has read every server, it passes.
 
-A rule asks a server through a *reader*, which is a function of the component and one server. `Servers.read` and
-`Servers.each` call it.
+A rule asks a server through a *reader*, which is a function of the component (the product's `Server` object) and one
+server. `Servers.read` and `Servers.each` call it. The platform file is the user's description of their servers. An
+*endpoint* is a managed service, of which only the leader can be reached.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Mapping
+from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -138,6 +140,7 @@ class Servers:
     had: tuple[str, ...]
     """What the rule found `Present` before a fault."""
     _calls: SharedCalls
+    """Runs each reader once per server for all rules, in a thread and with a deadline."""
     gaps: list[Exception] = field(default_factory=list)
     """Why some servers could not be read. With a gap, a rule may fail but cannot pass."""
 
@@ -197,10 +200,10 @@ class Servers:
 
     def read(self, reader: Reader[T], server: Instance) -> T:
         """Return a reader's result for one server. Errors but NotChecked and NotApplicable become ConnectionError."""
-        if server in self.answers and not self.answers[server].role:
+        if self._is_silent(server):
             raise ConnectionError(f"{server.name} does not answer")
         try:
-            return self._calls.result(self._calls.start(self._calls.fairly, reader, self.component, server))
+            return self._calls.result(self._start_reading(reader, server))
         except (NotChecked, NotApplicable):
             raise
         except Exception as error:  # client libraries raise their own types
@@ -208,15 +211,25 @@ class Servers:
 
     def each(self, reader: Reader[T], servers: Iterable[Instance] | None = None) -> dict[str, T]:
         """Ask these servers, by default all, at the same time. Return the answers by name, and note the `gaps`."""
-        asked, found = list(self.answers if servers is None else servers), {}
-        for server in (server for server in asked if server not in self.answers or self.answers[server].role):
-            self._calls.start(self._calls.fairly, reader, self.component, server)
+        asked = list(self.answers if servers is None else servers)
+        for server in asked:
+            if not self._is_silent(server):
+                self._start_reading(reader, server)
+        results = {}
         for server in asked:
             try:
-                found[server.name] = self.read(reader, server)
+                results[server.name] = self.read(reader, server)  # waits for the call that was started above
             except (NotChecked, ConnectionError) as error:
                 self.gaps.append(error)
-        return found
+        return results
+
+    def _is_silent(self, server: Instance) -> bool:
+        """Return whether a server was asked for its role, and did not answer."""
+        return server in self.answers and not self.answers[server].role
+
+    def _start_reading(self, reader: Reader[T], server: Instance) -> Future[T]:
+        """Start a reader unless it was started before. `fairly` retries it if it fails while this machine stalls."""
+        return self._calls.start(self._calls.fairly, reader, self.component, server)
 
     def compared(self, reader: Reader[T]) -> dict[str, T]:
         """Like `each`, for a rule that needs at least two servers."""
@@ -230,9 +243,10 @@ class Servers:
 def not_understood(
     settings: Mapping[str, Mapping[str, Any]], known: Container[str], defaults: Mapping[str, Any] | None = None
 ) -> Found:
-    """Yield each server's settings that are not `known`, as judged or as harmless, and differ from their default.
+    """Yield each setting that the rule does not know, and that differs from its default.
 
-    A setting without an entry in `defaults` is at its default only if it is empty.
+    `settings` has the settings of each server, by its name. `known` are those that the rule judges or takes for
+    harmless. A setting without an entry in `defaults` is at its default only if it is empty.
     """
     for server, values in settings.items():
         for name, value in values.items():
@@ -247,8 +261,10 @@ def _as_text(value: object) -> str:
 def differences(settings: Mapping[str, Mapping[str, Any]], names: Iterable[str]) -> Found:
     """Yield a line for each of these settings that differs between the servers. None of them may be a secret."""
     for name in names:
-        having: dict[str, list[str]] = {}
+        servers_by_value: dict[str, list[str]] = {}
         for server, values in settings.items():
-            having.setdefault(str(values.get(name, "")) or "empty", []).append(server)
-        if len(having) > 1:
-            yield f"{name} is {' but '.join(value + ' on ' + ', '.join(servers) for value, servers in having.items())}"
+            value = str(values.get(name, "")) or "empty"
+            servers_by_value.setdefault(value, []).append(server)
+        if len(servers_by_value) > 1:
+            variants = [f"{value} on {', '.join(servers)}" for value, servers in servers_by_value.items()]
+            yield f"{name} is {' but '.join(variants)}"

@@ -1,13 +1,13 @@
 """`Server`, the base class of every component: it asks the servers for their roles and checks their redundancy.
 
 A component is a kind of server, such as a database, and an instance is one of its servers. A subclass describes one
-product. At the least it sets `name`, `port` and a `question`, and turns the reply into an `Answer` in `read`. An object
-of the class belongs to a `Target`, the running platform. A store is a component to which the run's clients write.
+product. At the least it sets `name`, `port` and a `question` (its query for a role), and turns the reply into an
+`Answer` in `read`. An object stands for all instances on one `Target`, the running platform. A store is a component to
+which our clients write. A set is a shard with its own leader. `Known` has the credentials that a question may need.
 """
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -19,6 +19,7 @@ from chaosblink.components import passwords, registry
 from chaosblink.components.advice import Advice
 from chaosblink.components.disk import Disk
 from chaosblink.components.entry import Entry
+from chaosblink.components.library import Library as Library
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
 from chaosblink.components.target import Target
@@ -63,14 +64,13 @@ class Bound:
         return Bound(self.ms + sum(ms.values()), f"{self.formula} + {term}", self.inputs | ms)
 
 
-class Library:
-    """Import a client library on demand, because a report must also work where none is installed."""
-
-    def __init__(self, name: str) -> None:
-        self._name = name
-
-    def __getattr__(self, attribute: str) -> Any:
-        return getattr(importlib.import_module(self._name), attribute)
+def _http_detail(reply: Any, answer: Answer) -> str:
+    """Return what an HTTP reply adds to the message that a server does not work."""
+    if not isinstance(reply, Page):
+        return ""
+    if not answer.role and b"HTTPS server" in reply.body:
+        return " (it got an HTTP request to an HTTPS server)"
+    return f" (status:{reply.status})"
 
 
 class Server:
@@ -116,7 +116,7 @@ class Server:
     disk: type[Disk] = Disk
     """How a full disk reaches it, and how an undo sees that it works again."""
     takes_clock_jumps: bool = False
-    """Whether a storm may set its clock ahead. Not if its clock orders events or ends leases."""
+    """Whether random faults may set its clock ahead. Not if its clock orders events or ends leases."""
     deadline_ms: int = 2000
     """Time for one operation of these clients."""
     rules_module: str = ""
@@ -223,10 +223,7 @@ class Server:
             return Answer("", trouble=f"is silent ({one_line(error)})")
         answer = self.understood(reply, instance, known)
         if answer.role not in self.working:
-            status = f" (status:{reply.status})" if isinstance(reply, Page) else ""
-            if isinstance(reply, Page) and not answer.role and b"HTTPS server" in reply.body:
-                status = " (it got an HTTP request to an HTTPS server)"
-            return replace(answer, trouble=f"is {answer.role or 'not understood'}{status}")
+            return replace(answer, trouble=f"is {answer.role or 'not understood'}{_http_detail(reply, answer)}")
         return answer if answer.attached else replace(answer, trouble="is detached")
 
     def identified(self, instance: Instance) -> Answer:
@@ -270,18 +267,21 @@ class Server:
         troubles = troubles or self.target.lacks(self.name)
         if not self.leading:
             return Findings(troubles, f"{len(answers)} in service")
-        sets, led = self.by_set(list(answers)), {}
+        sets = self.by_set(list(answers))
+        followers_by_leader = {}
         for number, members in sets.items():
             leaders = [one for one in members if answers[one].role == self.leading]
             if len(leaders) == 1:
-                led[leaders[0]] = [one for one in members if one not in leaders]
-            elif all(answers[one].role for one in members):  # without answers, a missing leader is no news
+                followers_by_leader[leaders[0]] = [one for one in members if one not in leaders]
+            elif all(answers[one].role for one in members):  # a silent server is among the troubles already
                 where = f" in set {number}" if len(sets) > 1 else ""
                 names = ", ".join(one.name for one in leaders)
                 troubles.append(f"{len(leaders)} servers lead{where}: {names}" if names else f"0 servers lead{where}")
-        if troubles or self.service.has(ENDPOINT):
-            return Findings(troubles, "" if troubles else "the endpoint leads to a server that takes writes")
-        return self.replication(led)
+        if troubles:
+            return Findings(troubles)
+        if self.service.has(ENDPOINT):  # a managed service hides its followers
+            return Findings([], "the endpoint leads to a server that takes writes")
+        return self.replication(followers_by_leader)
 
     def by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
         """Return the instances by the number of their set, counted from 1. Without sets, all are in set 1."""
@@ -290,7 +290,7 @@ class Server:
         return {one.ordinal + 1: [each for each in instances if each.ordinal == one.ordinal] for one in instances}
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
-        """Check that each leader's writes reach its followers; by default by their `position`."""
+        """Check that writes reach the followers that `led` lists for each leader; by default by their `position`."""
         troubles = [line for leader, others in led.items() for line in self._lagging(leader, others)]
         return Findings(troubles, f"{len(self.instances())} in service")
 
@@ -316,13 +316,15 @@ class Server:
         if not followers or (goal := position(leader)) is None:
             return []
         before = {one: position(one) for one in followers}
-        moves = self.advance(partial(self.ask, leader))
+        # In an idle cluster, a cut-off follower is at the goal too. So move the leader on, and demand that it follows.
+        must_move = self.advance(partial(self.ask, leader))
 
         def arrived(follower: Instance) -> bool:
-            now, newest = position(follower), position(leader)
-            if now is None or newest is None or (moves and now == before[follower]):
+            own = position(follower)
+            leaders = position(leader)
+            if own is None or leaders is None or (must_move and own == before[follower]):
                 return False
-            return now.log == newest.log and goal.offset <= now.offset <= newest.offset
+            return own.log == leaders.log and goal.offset <= own.offset <= leaders.offset
 
         def all_arrived() -> bool:
             behind[:] = [one for one in behind if not arrived(one)]
@@ -377,7 +379,7 @@ class Server:
     def version_of(self, instance: Instance) -> str:
         """Return an instance's version; empty if it does not answer."""
         answer = self.answer(instance)
-        return answer.version or (answer.role and "not told")
+        return answer.version or ("not told" if answer.role else "")
 
     def bound(self) -> Bound:
         """Return the longest outage that the live configuration allows; PlatformError if there is no such bound."""

@@ -1,8 +1,10 @@
 """Runs the calls with which conformance rules read servers: in parallel, each only once, and within one deadline.
 
 A timeout must mean that a server is slow, and not that this machine is busy. So time in which our own process stalls
-does not count. Two measurements show a stall: the creating thread notes how late it wakes while it waits for results,
-and the kernel tells how long each calling thread has waited for a core.
+extends the deadline, and a call that fails during a stall is retried. Two measurements show a stall:
+
+- The thread that created `SharedCalls` wakes at short ticks while it waits for results, and notes how late it is.
+- The kernel tells how long each calling thread has waited for a core.
 """
 
 from __future__ import annotations
@@ -30,7 +32,8 @@ _RETRIES = 2
 def _queued_s(thread: int) -> float:
     """Return how long one of our threads has waited for a core; 0 if it has ended, or the system is not Linux."""
     with suppress(OSError):
-        return int(Path(f"/proc/self/task/{thread}/schedstat").read_bytes().split()[1]) / 1e9
+        run_queue_ns = Path(f"/proc/self/task/{thread}/schedstat").read_bytes().split()[1]
+        return int(run_queue_ns) / 1e9
     return 0.0
 
 
@@ -45,7 +48,7 @@ class SharedCalls:
         self._creator = threading.get_ident()
         self._last_tick = time.monotonic(), 0.0
         """When the creating thread last woke, and the sum of its stalls until then."""
-        self._excused_s = 0.0
+        self._longest_delay_s = 0.0
         """The longest time that a single call has lost to stalls."""
         self._calling_threads = set[int]()
 
@@ -60,7 +63,8 @@ class SharedCalls:
 
         future: Future[T] = Future()
         with self._lock:
-            if (first := self._started.setdefault((function, *arguments), future)) is future:
+            first = self._started.setdefault((function, *arguments), future)
+            if first is future:
                 threading.Thread(target=call, daemon=True).start()
         return first
 
@@ -68,31 +72,39 @@ class SharedCalls:
         """Wait for a call's result; TimeoutError once the deadline is `extra_s` in the past."""
         is_creator = threading.get_ident() == self._creator
         while not future.done():
-            if (left := self._time_left_s() + extra_s) <= 0:
+            if (left_s := self._time_left_s() + extra_s) <= 0:
                 raise TimeoutError("no answer in time")
-            wait([future], min(left, _TICK_S) if is_creator else left)
+            wait([future], min(left_s, _TICK_S) if is_creator else left_s)
             if is_creator:
                 self._last_tick = time.monotonic(), self._stalled_s()
         return future.result()
 
     def fairly(self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1) -> T:
-        """Call a function, and retry it if it fails during a stall. A result that is no answer counts as a failure."""
-        began, thread = time.monotonic(), threading.get_native_id()
+        """Call a function, and retry it if it fails while this process stalls. Callers pass this method to `start`.
+
+        A call fails if it raises, or if `is_answer` rejects its result.
+        """
+        began = time.monotonic()
+        thread = threading.get_native_id()
         self._calling_threads.add(thread)
 
-        def lost_s() -> float:
+        def lost_so_far_s() -> float:
             return self._stalled_s() + _queued_s(thread)
 
+        def has_stalled_since(lost_before_s: float) -> bool:
+            return lost_so_far_s() >= lost_before_s + _STALL_S
+
         for _ in range(_RETRIES):
-            retry_from = lost_s() + _STALL_S
+            lost_before_s = lost_so_far_s()
             try:
-                if is_answer(result := function(*arguments)) or lost_s() < retry_from:
-                    self._excuse(_queued_s(thread))
+                result = function(*arguments)
+                if is_answer(result) or not has_stalled_since(lost_before_s):
+                    self._extend_deadline(_queued_s(thread))
                     return result
             except Exception:  # client libraries raise their own types
-                if lost_s() < retry_from:
+                if not has_stalled_since(lost_before_s):
                     raise
-            self._excuse(time.monotonic() - began)
+            self._extend_deadline(time.monotonic() - began)  # the whole failed try was lost to the stall
         return function(*arguments)
 
     def _stalled_s(self) -> float:
@@ -100,13 +112,16 @@ class SharedCalls:
         woke_at, stalled_s = self._last_tick
         return stalled_s + max(0, time.monotonic() - woke_at - 2 * _TICK_S)
 
-    def _excuse(self, seconds: float) -> None:
+    def _extend_deadline(self, seconds: float) -> None:
+        """Note a call's delay. The calls run in parallel, so only the longest delay counts."""
         with self._lock:
-            self._excused_s = max(self._excused_s, seconds)
+            self._longest_delay_s = max(self._longest_delay_s, seconds)
 
     def _time_left_s(self) -> float:
-        """Return the time until the deadline, which moves by our stalls and by logins that wait for their turn."""
-        if (left := self._deadline + passwords.longest_wait_s() - time.monotonic()) > 0:
-            return left
+        """Return the time until the deadline. Our stalls extend it, and so do logins that must wait for each other."""
+        left_s = self._deadline + passwords.longest_wait_s() - time.monotonic()
+        if left_s > 0:
+            return left_s
         queued_s = max(map(_queued_s, self._calling_threads.copy()), default=0)
-        return left + min(_MOST_EXTRA_S, self._stalled_s() + self._excused_s + queued_s)
+        extension_s = self._stalled_s() + self._longest_delay_s + queued_s
+        return left_s + min(_MOST_EXTRA_S, extension_s)

@@ -1,4 +1,8 @@
-"""The connections for the questions `Http`, `Line` and `Call`. aiohttp makes this module slow to import."""
+"""The connections ("links") over which we poll one server for its role: by HTTP, by a line over TCP, or with a driver.
+
+The queries in `questions.py` create them. Callers await `reply` again and again, and apply their own timeout. aiohttp
+makes this module slow to import.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,9 @@ from chaosblink.instances import Instance
 NO_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 """A context for plain HTTP. It trusts nobody, which saves loading the machine's CAs."""
 STUCK_S = 2.0
-"""A connection whose call has taken this long is left to its own timeout, and the next question opens another."""
+"""Seconds after which a driver's call counts as stuck. Its thread is abandoned, and the next query gets a new one."""
 MOST_THREADS = 8
-"""For one server. It is only reached if the driver ignores its timeout; the server then counts as silent."""
+"""The most threads for one server. They pile up only if the driver ignores its timeout; the query then fails."""
 
 
 class HttpLink(Link):
@@ -31,7 +35,10 @@ class HttpLink(Link):
 
     def __init__(self, url: str, host: str, ca_file: str, body: bytes | None, headers: Mapping[str, str]) -> None:
         """With `host`, the server needs a certificate for that name from a CA in `ca_file`."""
-        self._url, self._host, self._body, self._headers = url, host or None, body, headers
+        self._url = url
+        self._host = host or None
+        self._body = body
+        self._headers = headers
         self._context = trust(ca_file) if host else NO_TLS
         self._client: aiohttp.ClientSession | None = None
 
@@ -58,7 +65,9 @@ class LineLink(Link):
     """Sends a line and reads a line, with a new connection each time, because some servers send only a greeting."""
 
     def __init__(self, text: bytes, end: bytes, instance: Instance) -> None:
-        self._text, self._end, self._instance = text, end, instance
+        self._text = text
+        self._end = end
+        self._instance = instance
 
     async def reply(self) -> bytes:
         """OSError if the server does not accept, EOFError if it closes the connection without an answer."""
@@ -74,9 +83,12 @@ class CallLink(Link):
     """Runs a driver's blocking calls in a thread, one after the other, so that a hung server delays nothing else."""
 
     def __init__(self, connect: Callable[[], Any], ask: Callable[[Any], Any]) -> None:
-        self._connect, self._ask = connect, ask
+        """`connect` returns the driver's client, and `ask` queries with it."""
+        self._connect = connect
+        self._ask = ask
         self._current: _Caller | None = None
         self._callers: list[_Caller] = []
+        """The current thread, and the abandoned ones that may still run."""
 
     async def reply(self) -> Any:
         """Return what the function returns, or raise what it raises."""
@@ -90,13 +102,13 @@ class CallLink(Link):
             self._callers.append(self._current)
             self._current.start()
         reply: Future[Any] = Future()
-        self._current.wanted.put(reply)
+        self._current.requests.put(reply)
         return await asyncio.wrap_future(reply)
 
     async def close(self) -> None:
         """Close the client as soon as its last call has ended."""
         if self._current:
-            self._current.wanted.put(None)
+            self._current.requests.put(None)
             self._current = None
 
 
@@ -105,8 +117,10 @@ class _Caller(threading.Thread):
 
     def __init__(self, connect: Callable[[], Any], ask: Callable[[Any], Any]) -> None:
         super().__init__(daemon=True)
-        self.wanted: queue.SimpleQueue[Future[Any] | None] = queue.SimpleQueue()
-        self._connect, self._ask = connect, ask
+        self.requests: queue.SimpleQueue[Future[Any] | None] = queue.SimpleQueue()
+        """A future for each query that is to be made, and None to end the thread."""
+        self._connect = connect
+        self._ask = ask
         self._busy_since: float | None = None
 
     def is_stuck(self) -> bool:
@@ -115,8 +129,8 @@ class _Caller(threading.Thread):
 
     def run(self) -> None:
         client = None
-        while reply := self.wanted.get():
-            if not reply.set_running_or_notify_cancel():
+        while reply := self.requests.get():
+            if not reply.set_running_or_notify_cancel():  # the caller has given up meanwhile
                 continue
             self._busy_since = time.monotonic()
             try:

@@ -3,7 +3,9 @@
 Plug-ins import it from `chaosblink.platforms`. It is defined here because every component is given one.
 
 A component is a kind of server, such as a database, and an instance is one of its servers. A place is where the servers
-run: on this machine, on hosts or in a cluster. A platform file is the user's description of their servers.
+run: on this machine, on hosts or in a cluster. A platform file is the user's description of their servers. A run is one
+call of `chaosblink run`, and stores its facts in run.json. A promise is a guarantee that it checks, such as "no write
+is lost".
 """
 
 from __future__ import annotations
@@ -55,7 +57,7 @@ class Target:
         raise NotImplementedError
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
-        """Return the current life, None while the instance is down."""
+        """Return the pid and start time of the instance's main process; None while it is down."""
         raise NotImplementedError
 
     def services(self) -> Services:
@@ -67,7 +69,7 @@ class Target:
         return list(dict.fromkeys(each.component for each in self.instances()))
 
     def facts(self) -> dict[str, Any]:
-        """Return the platform's entries of run.json: `versions`, `stand_ins`, `words`, or any that it replaces."""
+        """Return what run.json records about the platform; by default only the servers' versions."""
         return self.checked or {"versions": self.versions(self.components())}
 
     def versions(self, names: Collection[str]) -> dict[str, str]:
@@ -91,7 +93,7 @@ class Target:
         return PlaceAdvice()
 
     def extras(self) -> Any:
-        """Return the `Extras` that the platform adds to its rounds; None if it adds nothing."""
+        """Return the hooks (`clients.extras.Extras`) that add clients and evidence to each experiment, or None."""
 
     def lacks(self, component: str) -> list[str]:  # noqa: ARG002
         """Return a line for each of a component's servers that is missing or not ready."""
@@ -102,11 +104,11 @@ class Target:
         return f"{component} is not deployed"
 
     def too_small(self, cores: int) -> str:  # noqa: ARG002
-        """Return why `--all` leaves out an experiment that needs these cores if all nodes share one machine."""
+        """Return why the machine is too small for an experiment that needs these cores; empty if it is not."""
         return ""
 
     def lighter(self) -> str:
-        """Return the option that leaves out the platform's optional parts; empty if it has none."""
+        """Return the option that leaves out the platform's optional servers; empty if it has none."""
         return ""
 
     def cannot(self, fault: str) -> str:  # noqa: ARG002
@@ -142,9 +144,9 @@ class Target:
         return time.time()
 
     def whereabouts(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
-        """Return what the instance's processes on this machine have in common: `netns` or `directory` and a path.
+        """Return how to find the instance's processes on this machine; empty if they run on another.
 
-        Empty where they run on another machine.
+        The result is `{"netns": path}` for their network namespace, or `{"directory": path}` for their working folder.
         """
         return {}
 
@@ -161,6 +163,7 @@ class Target:
         import filelock  # slow to import, and reports do not need it
 
         try:
+            # `handed_on` lets our own child processes use the platform, although it is locked.
             with filelock.FileLock(self.state / "lock", timeout=0), handed_on(self.state):
                 yield
         except filelock.Timeout:

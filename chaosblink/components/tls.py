@@ -1,4 +1,4 @@
-"""The CAs that the platform's clients trust, from a file that may change while they run."""
+"""TLS contexts for our clients. They reread their CA file when it changes, because a CA may be rotated during a run."""
 
 from __future__ import annotations
 
@@ -63,23 +63,24 @@ class Trust(ssl.SSLContext):
 
     host = ""
     file: Path
-    _read_at = -1
+    _loaded_mtime_ns = -1
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
         """Used by sockets and `requests`."""
-        return super().wrap_socket(*arguments, **self._options(options))
+        return super().wrap_socket(*arguments, **self._prepare_handshake(options))
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
         """Used by asyncio."""
-        return super().wrap_bio(*arguments, **self._options(options))
+        return super().wrap_bio(*arguments, **self._prepare_handshake(options))
 
     def read(self) -> None:
         """Load the file's CAs if it has changed; OSError or SSLError if it cannot be used."""
-        if (written_at := self.file.stat().st_mtime_ns) != self._read_at:
+        if (mtime_ns := self.file.stat().st_mtime_ns) != self._loaded_mtime_ns:
             self.load_verify_locations(self.file)
-            self._read_at = written_at
+            self._loaded_mtime_ns = mtime_ns
 
-    def _options(self, options: dict[str, Any]) -> dict[str, Any]:
+    def _prepare_handshake(self, options: dict[str, Any]) -> dict[str, Any]:
+        """Reload the CAs if necessary, and return the handshake's options with our host name."""
         self.read()
         return {**options, "server_hostname": self.host} if self.host else options
 

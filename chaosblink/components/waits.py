@@ -1,7 +1,7 @@
 """The timeouts and intervals for which a product waits during a failover, read from its live settings.
 
-A round (one execution of an experiment) records them. The report compares them with the measured stages of the
-failover, and names the setting that explains an outage.
+Each experiment records them. The report splits a measured outage into stages, looks for a `Wait` that accounts for each
+stage, and so names the setting that explains the outage.
 """
 
 from __future__ import annotations
@@ -12,10 +12,15 @@ from typing import Literal
 
 from chaosblink.recording.traits import Traits
 
-LEADER, WRITES, PROXY = "leader", "writes", "proxy"
-"""The stages in which servers wait: until another one leads, it acknowledges a write, and new connections reach it."""
+# The stages of a failover, in their order.
+LEADER = "leader"
+"""From the fault until another server leads."""
+WRITES = "writes"
+"""Until the new leader acknowledges a write."""
+PROXY = "proxy"
+"""Until new connections reach it through the proxy."""
 WORK_MS = 2000.0
-"""What a stage may take beyond its wait, for votes, a promotion or logins; after a long wait, a quarter of it."""
+"""How much longer than its wait a stage may take, for votes, a promotion or logins."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,26 +44,33 @@ class Wait:
     proxy: str = ""
     """For the stage `PROXY`, the name of what has to follow the new leader."""
     faults: str = ""
-    """A pattern of the faults after which it occurs; empty for any. `after` says the same by their traits."""
+    """A regular expression for the names of the faults after which it occurs; empty for any. See also `after`."""
     limit: str = ""
     """A sentence on the lowest value that the product accepts, without a full stop."""
     values: dict[str, str] = field(default_factory=dict, hash=False)
     """The live settings behind it, by which two runs are compared."""
     component: str = ""
-    """Whose wait it is, in a round that may hit any server."""
+    """The product that waits. It is set only if the fault may hit any of several products."""
     after: Literal["", "silence", "death"] = ""
     """Whether it occurs only if the leader stops answering, or only if it dies while its machine answers."""
 
     def follows(self, fault: str, traits: Traits) -> bool:
-        """Return whether it can occur after this fault."""
-        seen = "silence" if traits.hangs or traits.silent else "death" if traits.sudden else ""
-        return self.after in ("", seen) and re.search(self.faults, fault) is not None
+        """Return whether it can occur after the fault with this name and these traits."""
+        if traits.hangs or traits.silent:
+            peers_notice = "silence"
+        elif traits.sudden:
+            peers_notice = "death"
+        else:
+            peers_notice = ""
+        return self.after in ("", peers_notice) and re.search(self.faults, fault) is not None
 
     def accounts_for(self, start_ms: float, end_ms: float) -> bool:
         """Return whether this wait explains a stage that lasted from `start_ms` to `end_ms` after the fault.
 
         It does if the stage ended within the wait's range, and the wait covers at least half of the stage.
         """
-        began = 0 if self.from_fault or self.stage == LEADER else start_ms
-        in_range = self.least_ms <= end_ms - began <= self.most_ms + max(self.work_ms, self.most_ms / 4)
-        return in_range and began + self.most_ms - start_ms >= (end_ms - start_ms) / 2
+        wait_began_ms = 0 if self.from_fault or self.stage == LEADER else start_ms
+        slack_ms = max(self.work_ms, self.most_ms / 4)  # a long wait gets more
+        ended_in_range = self.least_ms <= end_ms - wait_began_ms <= self.most_ms + slack_ms
+        covered_ms = wait_began_ms + self.most_ms - start_ms
+        return ended_in_range and covered_ms >= (end_ms - start_ms) / 2

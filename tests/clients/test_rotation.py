@@ -40,7 +40,7 @@ def survives(store, rotate, stock_clients):
 
     async def use():
         await writer.operate(Attempt("id", 0, time.monotonic_ns(), 30))
-        assert (await asking._once(observer, 30))[1] is None
+        assert (await asking._ask_and_close(observer, 30))[1] is None
         for write in writes:
             write()
         assert {PASSWORD, "the-next-one"} <= set(logs.secrets_of(store.spec.services))
