@@ -1,7 +1,10 @@
 """Implements `--from URL`: finds a whole cluster from one address, and describes it as a platform file would.
 
-The URL's scheme selects the products that may answer there. Each product's discovery asks the server for the members of
-its cluster. The URL may hold a password, so no message quotes more than its hosts.
+A platform file is the YAML in which users list their servers, with one entry for each kind of server. The URL's scheme
+selects the products that may answer there. Each product's discovery asks the server for the members of its cluster.
+
+`address` is the option's value: a URL, or a source that holds one, such as `env:DATABASE_URL`. The URL may have a
+password, so no message quotes more than its hosts.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 import yaml
 
@@ -29,63 +33,88 @@ _FOR_FAULTS = """\
 
 
 def shown(address: str) -> str:
-    """Return an address without its account and its options."""
+    """Return an address as messages may show it: without its account and its options."""
     if urls.SOURCE.fullmatch(address) and "://" not in address:
         return address
     with suppress(PlatformError):
-        url = _candidates(address)[0][1]
-        return f"{url.scheme}://{','.join(authority(*each) for each in url.hosts)}/{url.path}".rstrip("/")
+        url, _ = _parse(address)
+        hosts = ",".join(authority(host, port) for host, port in url.hosts)
+        return f"{url.scheme}://{hosts}/{url.path}".rstrip("/")
     return "--from"
 
 
 def clusters(address: str) -> list[Cluster]:
     """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
-    readings = _candidates(address)
-    if readings[0][1].password and not urls.SOURCE.fullmatch(address):
+    url, products = _parse(address)
+    is_literal_url = not urls.SOURCE.fullmatch(address)
+    if url.password and is_literal_url:
         raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
     with ThreadPoolExecutor() as pool:
-        answers = [pool.submit(_behind_each_host, product, url) for product, url in readings]
-    for answer in answers:
-        if not isinstance(answer.exception(), ConnectionError):
-            return [
-                replace(cluster, lone_server=_lone_server(readings[0][1].hosts, cluster)) for cluster in answer.result()
-            ]
-    reasons = ", and ".join(str(answer.exception()) for answer in answers)
-    step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
-    step = "use the name that is in its certificate" if "mismatch" in reasons else step
-    raise PlatformError(f"{printable(reasons)}; {step}")
+        searches = [pool.submit(_search_from_each_host, product, url) for product in products]
+    for search in searches:
+        is_other_product = isinstance(search.exception(), ConnectionError)
+        if not is_other_product:  # `result` raises any other error
+            return [replace(cluster, lone_server=_lone_server(url.hosts, cluster)) for cluster in search.result()]
+    reasons = ", and ".join(str(search.exception()) for search in searches)
+    if "mismatch" in reasons:
+        remedy = "use the name that is in its certificate"
+    elif "verify failed" in reasons:
+        remedy = "name its CA (docs/guides/conformance.md)"
+    else:
+        remedy = "check the address"
+    raise PlatformError(f"{printable(reasons)}; {remedy}")
 
 
-def _behind_each_host(product: ProductDiscovery, url: Url) -> list[Cluster]:
-    """Return the clusters that a search from each host of a URL finds. After a split, the hosts disagree.
+def _search_from_each_host(product: ProductDiscovery, url: Url) -> list[Cluster]:
+    """Search from each host of a URL, and return the distinct clusters. After a split brain, the hosts disagree.
 
-    The later hosts wait for the first answer, because each refusal of a stale password may help to lock the account.
+    The other searches wait for the first one, because each refusal of a stale password may help to lock the account.
     """
     distinct = product.clusters(url)
-    later = [] if all(cluster.error for cluster in distinct) else range(1, len(url.hosts))
+    if all(cluster.error for cluster in distinct):
+        return distinct
+    # A search asks the hosts in order, so rotate each of the others to the front.
+    rotated = [replace(url, hosts=[*url.hosts[first:], *url.hosts[:first]]) for first in range(1, len(url.hosts))]
     with ThreadPoolExecutor() as pool:
-        others = [pool.submit(product.clusters, replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]])) for n in later]
-    for cluster in (cluster for answer in others if not answer.exception() for cluster in answer.result()):
-        if not any(_is_the_same(each, cluster) for each in distinct):
-            distinct.append(cluster)
+        searches = [pool.submit(product.clusters, other_url) for other_url in rotated]
+    for search in searches:
+        if search.exception():
+            continue
+        for cluster in search.result():
+            if not any(_is_the_same(earlier, cluster) for earlier in distinct):
+                distinct.append(cluster)
     return distinct
 
 
 def _is_the_same(cluster: Cluster, other: Cluster) -> bool:
     """Return whether two searches have found one cluster: it has the same name, and shares a server."""
-    return cluster.name == other.name and bool(cluster.error or other.error or _addresses(cluster) & _addresses(other))
+    if cluster.name != other.name:
+        return False
+    if cluster.error or other.error:  # there are no servers to compare
+        return True
+    return bool(_addresses(cluster) & _addresses(other))
 
 
 def _addresses(cluster: Cluster) -> set[str]:
-    store = next(iter(cluster.content.values()))
-    return set((store.get("machines") or store.get("processes", {})).values())
+    """Return the addresses of a cluster's database servers, which are in its first entry."""
+    first_entry = next(iter(cluster.content.values()))
+    return set(_servers_in(first_entry).values())
+
+
+def _servers_in(entry: dict[str, Any]) -> dict[str, str]:
+    """Return each server's `HOST:PORT` by its name. Local servers are listed as `processes`."""
+    return entry.get("machines") or entry.get("processes", {})
 
 
 def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
-    """Return the address if it is one member's own, and so would not follow a failover; otherwise nothing."""
-    listed = (entry.get("machines") or entry.get("processes", {}) for entry in cluster.content.values())
-    members = [Member(name, *entrances(place)[0]) for each in listed for name, place in each.items()]
-    return authority(*hosts[0]) if len(hosts) == 1 and is_a_member(*hosts[0], members) else ""
+    """Return the URL's only host if it is one member's own, and so would not follow a failover; otherwise nothing."""
+    members = []
+    for entry in cluster.content.values():
+        for name, host_and_port in _servers_in(entry).items():
+            members.append(Member(name, *entrances(host_and_port)[0]))
+    if len(hosts) == 1 and is_a_member(*hosts[0], members):
+        return authority(*hosts[0])
+    return ""
 
 
 def parts_of(cluster: Cluster) -> platform_file.Parts:
@@ -112,15 +141,14 @@ def described(address: str) -> str:
     return _FOR_FAULTS + "".join(f"# {note}\n" for note in notes) + entries.rstrip()
 
 
-def _candidates(address: str) -> list[tuple[ProductDiscovery, Url]]:
-    """Parse an address, and return it with the discovery of each product that knows its scheme."""
+def _parse(address: str) -> tuple[Url, list[ProductDiscovery]]:
+    """Return the URL of an address, and the discovery of each product that knows its scheme."""
     products = [product for kind in plugins.installed("stores") if (product := discovery_of(kind))]
-
-    def read(schemes: dict[str, int]) -> Url:
-        return urls.read_url(type("Address", (Entry,), {"schemes": schemes}), address, ".")
-
+    all_schemes = {scheme: port for product in products for scheme, port in product.SCHEMES.items()}
+    # The parser takes the schemes from a product's `Entry` class, so make one that accepts those of all products.
+    any_product = type("Address", (Entry,), {"schemes": all_schemes})
     try:
-        url = read({scheme: port for discovery in products for scheme, port in discovery.SCHEMES.items()})
+        url = urls.read_url(any_product, address, ".")
     except ValueError as error:
         raise PlatformError(str(error)) from None
-    return [(discovery, url) for discovery in products if url.scheme in discovery.SCHEMES]
+    return url, [product for product in products if url.scheme in product.SCHEMES]

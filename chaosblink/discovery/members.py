@@ -1,8 +1,8 @@
-"""What the products share to find the members of a cluster.
+"""Helpers with which each product finds the members of a cluster by asking one of its servers.
 
-`--from URL` uses it to find a whole cluster from one address, and the conformance rules to see whether the user's
-platform file lists every member. Each product does the asking in a module that fits `ProductDiscovery`, and registers
-that under the entry point `chaosblink.discovery`.
+There are two callers. `--from URL` finds a whole cluster from one address. The conformance rules check that the user's
+platform file, the YAML that lists their servers, names every member. Each product does the asking in a module that fits
+`ProductDiscovery`, and registers that under the entry point `chaosblink.discovery`.
 
 Servers name each other by the addresses that they use themselves. If one announces `127.0.0.1`, and we have reached it
 through a tunnel, that address is another machine's, and must not get the password. `located` sorts this out.
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     import httpx
 
 T = TypeVar("T")
+_INVALID_IN_NAME = re.compile(r"(?a)^\W|[^\w.-]")
 
 
 class Member(NamedTuple):
@@ -47,8 +48,10 @@ class Member(NamedTuple):
 
     def is_listed_as(self, instance: Instance) -> bool:
         """Return whether its name or its address shows that it is this server of the platform file."""
-        has_its_address = self.host and instance.is_at(self.host) and self.port in (0, instance.port, instance.own_port)
-        return bool(has_its_address or (self.name and instance.is_at(self.name)))
+        port_fits = self.port in (0, instance.port, instance.own_port)
+        has_its_address = self.host and instance.is_at(self.host) and port_fits
+        has_its_name = self.name and instance.is_at(self.name)
+        return bool(has_its_address or has_its_name)
 
 
 @dataclass(frozen=True)
@@ -98,20 +101,24 @@ class Mismatch(NamedTuple):
 
 
 def compare_members(servers: Server, answering: list[Instance]) -> Mismatch:
-    """Ask the `answering` servers for their members, and compare with the file. If they do not tell, all is equal."""
-    with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
-        if (discovery := discovery_of(servers.name)) and (members := discovery.members(servers, answering)):
+    """Ask the `answering` servers for their members, and compare with the file. Without a list, report no mismatch."""
+    with suppress(Exception):  # client libraries raise their own types; other checks report such failures
+        discovery = discovery_of(servers.name)
+        if discovery and (members := discovery.members(servers, answering)):
             return _pair_off(members, servers.instances(), answering)
-    return Mismatch([], [])
+    return Mismatch(unlisted=[], unmatched=[])
 
 
 def _pair_off(members: list[Member], listed: list[Instance], answering: list[Instance]) -> Mismatch:
     """Pair each member with one listed server, and return the rest. Prefer equal names, then answering servers."""
-    unlisted, unmatched = [], list(listed)
+    unlisted = []
+    unmatched = list(listed)
     listed_names = {server.name for server in listed}
-    for member in sorted(members, key=lambda member: member.name not in listed_names):
+    listed_names_first = sorted(members, key=lambda member: member.name not in listed_names)
+    for member in listed_names_first:
         if fitting := [server for server in unmatched if member.is_listed_as(server)]:
-            unmatched.remove(min(fitting, key=lambda server: (server.name != member.name, server not in answering)))
+            best = min(fitting, key=lambda server: (server.name != member.name, server not in answering))
+            unmatched.remove(best)
         else:
             unlisted.append(member)
     return Mismatch(unlisted, unmatched)
@@ -119,7 +126,7 @@ def _pair_off(members: list[Member], listed: list[Instance], answering: list[Ins
 
 def cluster_id(servers: Server, instance: Instance) -> str:
     """Return the id of a server's cluster; empty if it does not tell."""
-    with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
+    with suppress(Exception):  # client libraries raise their own types; other checks report such failures
         if servers.leading and len(servers.instances()) > 1 and (product := discovery_of(servers.name)):
             return product.cluster_id(servers, instance)
     return ""
@@ -154,13 +161,14 @@ def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
         return announced
     if _is_loopback(asked):
         return announced if is_here else ""
-    return "" if not is_here and any(map(own_machine.has_address, _addresses(asked))) else asked
+    is_tunnel = not is_here and _is_this_machine(asked)
+    return "" if is_tunnel else asked
 
 
 def runs_here(program: str, asked: Member) -> bool:
-    """Return whether a product's own process on this machine answers at an address, and no tunnel or proxy."""
+    """Return whether the product's own `program` answers at an address of this machine, and no tunnel or proxy."""
     addresses = _addresses(asked.host)
-    is_local = _is_loopback(asked.host) or any(map(own_machine.has_address, addresses))
+    is_local = _is_loopback(asked.host) or _is_this_machine(asked.host)
     return is_local and own_machine.serves(program, addresses, asked.port)
 
 
@@ -177,9 +185,17 @@ def located(announced: Iterable[Member], asked: Member, is_here: bool) -> list[M
 
 def _is_loopback(host: str) -> bool:
     """Return whether a host is the loopback, or an address that a client takes for it, such as 0.0.0.0."""
-    parsed = (ipaddress.ip_address(address or "::") for address in _addresses(host))
-    unmapped = (getattr(address, "ipv4_mapped", None) or address for address in parsed)
-    return any(address.is_loopback or address.is_unspecified for address in unmapped)
+    for text in _addresses(host):
+        address = ipaddress.ip_address(text or "::")
+        address = getattr(address, "ipv4_mapped", None) or address  # ::ffff:127.0.0.1 means 127.0.0.1
+        if address.is_loopback or address.is_unspecified:
+            return True
+    return False
+
+
+def _is_this_machine(host: str) -> bool:
+    """Return whether a host resolves to an address of one of this machine's interfaces."""
+    return any(own_machine.has_address(address) for address in _addresses(host))
 
 
 def _addresses(host: str) -> set[str]:
@@ -192,17 +208,18 @@ def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
     A DNS name counts only if it is the member's own name, because any other may move to the next leader.
     """
 
-    def is_its(member: Member) -> bool:
-        is_named = host == "localhost" or member.name in (host, host.partition(".")[0])
-        return bool((_addresses(host) if is_named else {host}) & {member.host, *_addresses(member.host)})
+    def is_host_of(member: Member) -> bool:
+        is_fixed_name = host == "localhost" or member.name in (host, host.partition(".")[0])
+        asked = _addresses(host) if is_fixed_name else {host}
+        return bool(asked & {member.host, *_addresses(member.host)})
 
-    return any(port == member.port and is_its(member) for member in members)
+    return any(port == member.port and is_host_of(member) for member in members)
 
 
 def is_own_address(server: Instance, host: str, port: int) -> bool:
     """Return whether an address always leads to this one server."""
-    called = (server.name, *server.known_as.split(","))
-    return is_a_member(host, port, [Member(name, server.address, server.port) for name in called])
+    its_names = (server.name, *server.known_as.split(","))
+    return is_a_member(host, port, [Member(name, server.address, server.port) for name in its_names])
 
 
 def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
@@ -211,22 +228,27 @@ def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
 
 
 def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
-    """Return the key `machines` of an entry, or `processes` if all are local, with a unique name for each member."""
+    """Return the key of a platform file that lists these members, as in `{"machines": {"db-1": "10.0.0.1:5432"}}`.
+
+    The key is `processes` if all are on this machine. Each member gets a valid and unique name.
+    """
     distinct = list(dict.fromkeys(members))
-    uses, listed = Counter(member.name or member.host for member in distinct), dict[str, str]()
-    for name, host, port in distinct:
-        unique = (name or host) if uses[name or host] == 1 else f"{host}-{port}"
-        plain = re.sub(r"(?a)^\W|[^\w.-]", "_", unique)
-        listed[f"{plain}-{len(listed)}" if plain in listed else plain] = authority(host, port)
-    return {
-        "processes" if all(_is_loopback(member.host) for member in distinct) else "machines": dict(
-            sorted(listed.items())
-        )
-    }
+    name_counts = Counter(member.name or member.host for member in distinct)
+    addresses: dict[str, str] = {}
+    for member in distinct:
+        name = member.name or member.host
+        if name_counts[name] > 1:
+            name = f"{member.host}-{member.port}"
+        name = _INVALID_IN_NAME.sub("_", name)
+        if name in addresses:
+            name = f"{name}-{len(addresses)}"
+        addresses[name] = authority(member.host, member.port)
+    key = "processes" if all(_is_loopback(member.host) for member in distinct) else "machines"
+    return {key: dict(sorted(addresses.items()))}
 
 
 def first_set_variable(*usual: str) -> str:
-    """Return the name of the first of these variables that the caller has set; empty if there is none."""
+    """Return the first of these names that is set in the user's environment; empty if there is none."""
     return next((name for name in usual if CALLERS.get(name)), "")
 
 

@@ -1,4 +1,8 @@
-"""A group of pods that `chaosblink describe` has recognized as one cluster of servers, and a selector for them."""
+"""A group of pods that `chaosblink describe` has recognized as one cluster of servers, and a label selector for them.
+
+The selector goes into the file that `describe` prints. It must still fit after a failover or an upgrade, so it prefers
+stable labels. An installer is the chart or operator that made the pods, and an installation is one release of it.
+"""
 
 from __future__ import annotations
 
@@ -46,30 +50,34 @@ class PodGroup:
 
     @property
     def signs(self) -> Signs:
+        """What the product knows about recognizing its servers and their accounts."""
         return components.KNOWN[self.kind].signs()
 
     def selector(self) -> Guess:
-        """Return a selector for exactly these pods, whatever their roles. Its comment names any others it selects."""
+        """Return a selector for exactly these pods. If it selects other pods too, its comment names them."""
         common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
         stable = {key: value for key, value in sorted(common.items()) if is_stable(key, value)}
         terms = [f"{key}={value}" for key, value in sorted(self._first_choice(common, stable).items())]
+        other_pods = [pod for pod in self.around.pods if pod not in self.pods]
         also_selected = []
-        for other in (pod for pod in self.around.pods if pod not in self.pods):
+        # Narrow the selector by one term for each other pod that it still selects.
+        for other in other_pods:
             if terms and label_selectors.selects(",".join(terms), labels(other)):
                 if term := next(self._terms_that_exclude(other, stable), ""):
                     terms.append(term)
                 else:
                     also_selected.append(other["metadata"]["name"])
-        return Guess(",".join(terms), f"a guess: it also selects {', '.join(also_selected)}" if also_selected else "")
+        comment = f"a guess: it also selects {', '.join(also_selected)}" if also_selected else ""
+        return Guess(",".join(terms), comment)
 
     def _first_choice(self, common: dict[str, str], stable: dict[str, str]) -> dict[str, str]:
         """Return the installer's labels, or else the shortest selector of a Service, or else all stable labels."""
         keys = (*self.installer.installation_labels, *self.installer.server_labels)
         of_installer = {key: common[key] for key in keys if key in common}
-        to_all = [service for service in self.services if all(selects(service, pod) for pod in self.pods)]
-        selectors = [service["spec"]["selector"] for service in to_all]
-        lasting = [selector for selector in selectors if selector.items() <= stable.items()]
-        return of_installer or min(lasting, key=len, default=stable)
+        services_of_all_pods = [service for service in self.services if all(selects(service, pod) for pod in self.pods)]
+        selectors = [service["spec"]["selector"] for service in services_of_all_pods]
+        stable_selectors = [selector for selector in selectors if selector.items() <= stable.items()]
+        return of_installer or min(stable_selectors, key=len, default=stable)
 
     def _terms_that_exclude(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
         """Yield terms that select these pods and not the other."""

@@ -1,7 +1,10 @@
 """Chooses the Kubernetes Service through which applications write to a group of servers, for `chaosblink describe`.
 
 It follows each Service of the namespace to its pods, leaves out those for reading, and ranks the rest by where they
-lead (`Leads`). A pooler of the same installation is best, because applications probably use that.
+lead (`Leads`). A connection pooler of the same installation is best, because applications probably use that.
+
+An installer is the chart or operator that made the pods, and an installation is one release of it. `group.signs` has
+what the product knows about its ports and poolers.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from typing import NamedTuple
 from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
 from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES, labels, selects
 from chaosblink.discovery.pod_group import PodGroup
-from chaosblink.platforms.file.label_selectors import selects as matches
+from chaosblink.platforms.file.label_selectors import selects as selector_matches
 from chaosblink.platforms.kubernetes.api import Json
 
 
@@ -33,7 +36,7 @@ class Leads(IntEnum):
     """To one fixed server."""
 
 
-class _Way(NamedTuple):
+class _Candidate(NamedTuple):
     """A port of a Service through which applications may write."""
 
     leads: Leads
@@ -55,89 +58,123 @@ def in_front(container: Json) -> bool:
 
 def best_service(group: PodGroup) -> tuple[str, str]:
     """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
-    if not (ways := _best_first(group)):
+    candidates = _best_first(group)
+    if not candidates:
         return "", ""
-    leads, name, port = ways[0]
-    note = GUESSES.get(leads, "")
-    if leads == Leads.TO_ALL and group.signs.if_service_leads_to_all and len(group.pods) > 1:
+    best, *others = candidates
+    note = GUESSES.get(best.leads, "")
+    as_plausible = [f"{other.service}:{other.port}" for other in others if other.leads <= Leads.TO_A_POOLER]
+    if best.leads == Leads.TO_ALL and group.signs.if_service_leads_to_all and len(group.pods) > 1:
         note = group.signs.if_service_leads_to_all
-    elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
-        pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
-        note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
-    return f"{name}:{port}", note
+    elif as_plausible:
+        if not note:
+            note = "a guess through the pooler" if best.leads == Leads.TO_THEIR_POOLER else "a guess"
+        note += f"; your applications may use {' or '.join(as_plausible)}"
+    return f"{best.service}:{best.port}", note
 
 
 def pooler_of(group: PodGroup) -> tuple[Json, list[Json]] | None:
     """Return the best Service and its pods, if it leads to a pooler."""
-    ways = _best_first(group)
-    if not ways or ways[0].leads not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
+    candidates = _best_first(group)
+    if not candidates or candidates[0].leads not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
         return None
-    service = next(each for each in group.services if each["metadata"]["name"] == ways[0].service)
-    return service, _reached(service, group)
+    service = next(each for each in group.services if each["metadata"]["name"] == candidates[0].service)
+    return service, _pods_behind(service, group)
 
 
 def has_direct_way(group: PodGroup) -> bool:
     """Return whether a Service leads to the leader without a pooler."""
-    return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(group))
+    return any(candidate.leads == Leads.TO_THE_LEADER for candidate in _candidates(group))
 
 
 def pooler_container(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
-    """Return the container of a pooler's pod to which its Service leads, and the port there."""
-    wanted = _port(service, pod, ports)
-    target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
-    containers = list(filter(_is_pooler, pod["spec"]["containers"]))
+    """Return the container of a pooler's pod to which its Service leads, and the port there.
+
+    `ports` are the usual ports of such poolers.
+    """
+    service_port = _service_port(service, pod, ports)
+    port_spec = next(port for port in service["spec"]["ports"] if port["port"] == service_port)
+    target = port_spec.get("targetPort", service_port)  # a number or a name
+    containers = [container for container in pod["spec"]["containers"] if _is_pooler(container)]
     for container in containers:
         for port in container.get("ports") or []:
             if target in (port.get("name"), port["containerPort"]):
                 return container, port["containerPort"]
-    return containers[0], target if isinstance(target, int) else wanted
+    # No container declares that port.
+    return containers[0], target if isinstance(target, int) else service_port
 
 
 def login_page(group: PodGroup) -> tuple[str, str]:
-    """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
-    marks, first = group.installer.login_page_selector, group.installer.installation_labels[:1]
-    own = {key: labels(group.pods[0]).get(key) for key in first}.items()
-    pods = [pod for pod in group.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
-    for service in group.services if pods else ():
-        has_address = service["spec"].get("clusterIP", "None") not in ("None", "")
-        if has_address and selects(service, pods[0]) and (port := _port(service, pods[0], LOGIN_PORTS)):
+    """Return the Service of an identity server's separate login pods as `name:port`, and a comment; empty for none."""
+    pods = _login_pods(group)
+    if not pods:
+        return "", ""
+    for service in group.services:
+        if not _has_cluster_ip(service) or not selects(service, pods[0]):
+            continue
+        if port := _service_port(service, pods[0], LOGIN_PORTS):
             names = ", ".join(pod["metadata"]["name"] for pod in pods)
             return f"{service['metadata']['name']}:{port}", f"the login page: {names}"
     return "", ""
 
 
-def _best_first(group: PodGroup) -> list[_Way]:
-    return sorted(_ways(group), key=lambda way: (way.leads, not WRITES.search(way.service), way.service))
+def _login_pods(group: PodGroup) -> list[Json]:
+    """Return the pods that match the installer's selector for login pages, and belong to the same installation."""
+    selector = group.installer.login_page_selector
+    if not selector:
+        return []
+    installation = {key: labels(group.pods[0]).get(key) for key in group.installer.installation_labels[:1]}
+    return [
+        pod
+        for pod in group.around.pods
+        if installation.items() <= labels(pod).items() and selector_matches(selector, labels(pod))
+    ]
 
 
-def _ways(group: PodGroup) -> Iterator[_Way]:
+def _has_cluster_ip(service: Json) -> bool:
+    return service["spec"].get("clusterIP", "None") not in ("None", "")
+
+
+def _best_first(group: PodGroup) -> list[_Candidate]:
+    """Rank the candidates by where they lead, and then prefer a name such as `db-rw`."""
+    return sorted(
+        _candidates(group),
+        key=lambda candidate: (candidate.leads, not WRITES.search(candidate.service), candidate.service),
+    )
+
+
+def _candidates(group: PodGroup) -> Iterator[_Candidate]:
     """Yield each Service with a cluster IP that may take writes for these servers."""
     for service in group.services:
-        name, spec = service["metadata"]["name"], service["spec"]
-        if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
+        if not _has_cluster_ip(service) or _is_for_reads(service):
             continue
-        reached = _reached(service, group)
-        own = [pod for pod in reached if pod in group.pods]
-        poolers = [pod for pod in reached if not own and any(map(_is_pooler, pod["spec"]["containers"]))]
-        if own and (port := _port(service, own[0], (group.port,))):
-            yield _Way(_among_servers(service, own, group), name, port)
-        elif poolers and (port := _port(service, poolers[0], group.signs.pooler_ports)):
-            if leads := _pooler(poolers[0], group):
-                yield _Way(leads, name, port)
-        elif not reached and _related(service, group) and (port := _port(service, group.pods[0], (group.port,))):
-            yield _Way(Leads.TO_NO_POD, name, port)
+        name = service["metadata"]["name"]
+        pods = _pods_behind(service, group)
+        servers = [pod for pod in pods if pod in group.pods]
+        if servers:
+            if port := _service_port(service, servers[0], (group.port,)):
+                yield _Candidate(_rank_among_servers(service, servers, group), name, port)
+        elif poolers := [pod for pod in pods if any(map(_is_pooler, pod["spec"]["containers"]))]:
+            port = _service_port(service, poolers[0], group.signs.pooler_ports)
+            if port and (leads := _rank_pooler(poolers[0], group)):
+                yield _Candidate(leads, name, port)
+        elif not pods and _has_installations_labels(service, group):
+            port = _service_port(service, group.pods[0], (group.port,))
+            if port:
+                yield _Candidate(Leads.TO_NO_POD, name, port)
 
 
-def _for_reads(service: Json) -> bool:
-    roles = {**labels(service), **(service["spec"].get("selector") or {})}.values()
-    return bool(READS.search(service["metadata"]["name"]) or set(roles) & set(FOLLOWERS))
+def _is_for_reads(service: Json) -> bool:
+    """Return whether a Service's name, labels or selector show that it leads to followers."""
+    label_values = {**labels(service), **(service["spec"].get("selector") or {})}.values()
+    return bool(READS.search(service["metadata"]["name"]) or set(label_values) & set(FOLLOWERS))
 
 
 def _is_pooler(container: Json) -> bool:
     return in_front(container) and "exporter" not in container["name"]
 
 
-def _reached(service: Json, group: PodGroup) -> list[Json]:
+def _pods_behind(service: Json, group: PodGroup) -> list[Json]:
     """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
     pods = group.around.pods or group.pods
     if service["spec"].get("selector"):
@@ -148,39 +185,51 @@ def _reached(service: Json, group: PodGroup) -> list[Json]:
     return [pod for pod in pods if pod["status"].get("podIP") in addresses]
 
 
-def _among_servers(service: Json, reached: list[Json], group: PodGroup) -> Leads:
+def _rank_among_servers(service: Json, reached: list[Json], group: PodGroup) -> Leads:
     """Return whether a Service that has `reached` these servers follows the leader, or leads to one or all."""
     selector = service["spec"].get("selector") or {}
-    by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
-    if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):
-        return Leads.TO_THE_LEADER
-    return Leads.TO_ONE if len(reached) == 1 < len(group.pods) else Leads.TO_ALL
-
-
-def _pooler(pod: Json, group: PodGroup) -> Leads | None:
-    """Return how sure it is that a pooler writes to these servers; None if it does not."""
-    if set(labels(pod).values()) & set(FOLLOWERS):
-        return None
-    if group.installer.installation_labels and _related(pod, group):
-        return Leads.TO_THEIR_POOLER
-    belongs_elsewhere = group.installer.installation_labels and set(group.installer.installation_labels) <= set(
-        labels(pod)
+    follows_a_role = (
+        not selector  # an operator writes its endpoints
+        or any(value in ROLES for value in selector.values())
+        or any(WRITES.search(key) for key in selector)
+        or WRITES.search(service["metadata"]["name"])
     )
-    return None if belongs_elsewhere else Leads.TO_A_POOLER
+    if len(reached) == 1 and follows_a_role:
+        return Leads.TO_THE_LEADER
+    if len(reached) == 1 and len(group.pods) > 1:
+        return Leads.TO_ONE
+    return Leads.TO_ALL
 
 
-def _related(one: Json, group: PodGroup) -> bool:
-    """Return whether a Service or pooler has the labels of these servers' installation."""
-    theirs = labels(one) | (one["spec"].get("selector") or {})
+def _rank_pooler(pod: Json, group: PodGroup) -> Leads | None:
+    """Return how sure it is that a pooler writes to these servers; None if it does not."""
+    serves_followers = set(labels(pod).values()) & set(FOLLOWERS)
+    if serves_followers:
+        return None
+    installation_labels = group.installer.installation_labels
+    if installation_labels and _has_installations_labels(pod, group):
+        return Leads.TO_THEIR_POOLER
+    is_of_other_installation = installation_labels and set(installation_labels) <= set(labels(pod))
+    return None if is_of_other_installation else Leads.TO_A_POOLER
+
+
+def _has_installations_labels(resource: Json, group: PodGroup) -> bool:
+    """Return whether a Service or a pooler's pod belongs to these servers' installation.
+
+    If the installer names no labels for that, all of the resource's labels but its role must be the servers' too.
+    """
+    own = labels(resource) | (resource["spec"].get("selector") or {})
     servers = labels(group.pods[0])
-    keys = group.installer.installation_labels or [key for key in theirs if theirs[key] not in ROLES]
-    return bool(keys) and all(theirs.get(key) == servers.get(key) for key in keys)
+    keys = group.installer.installation_labels or [key for key in own if own[key] not in ROLES]
+    return bool(keys) and all(own.get(key) == servers.get(key) for key in keys)
 
 
-def _port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:
-    """Return the Service's port that leads to one of these ports of a pod; 0 if there is none."""
+def _service_port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:
+    """Return the Service's port that leads to one of the `wanted` ports of a pod, or else is one; 0 for none."""
     declared = [port for container in pod["spec"]["containers"] for port in container.get("ports") or []]
-    named = {port["name"]: port["containerPort"] for port in declared if "name" in port}
+    number_by_name = {port["name"]: port["containerPort"] for port in declared if "name" in port}
     targets = {port["port"]: port.get("targetPort", port["port"]) for port in service["spec"].get("ports") or []}
-    exact = [port for port, target in targets.items() if named.get(target, target) in wanted]
-    return int(next(iter(exact or [port for port in targets if port in wanted]), 0))
+    leading_there = [port for port, target in targets.items() if number_by_name.get(target, target) in wanted]
+    with_same_number = [port for port in targets if port in wanted]
+    fitting = leading_there or with_same_number
+    return int(fitting[0]) if fitting else 0

@@ -1,4 +1,7 @@
-"""Tells from a container's image, command and ports which kind of server it runs, without connecting to it."""
+"""Tells from a container's image, command and ports which product ("kind" of server) it runs, without connecting to it.
+
+Each product's `Signs` list the images, commands and ports by which it is recognized.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,11 @@ def server_kind(image: str, command: str, ports: Collection[int]) -> str:
     """
     if PROXY_OR_EXPORTER.search(name := image_name(image)):
         return ""
-    known = signs_by_kind()
-    by_command = [kind for kind, signs in known.items() if signs.commands and re.search(signs.commands, command)]
-    by_image = [kind for kind, signs in known.items() if signs.images and re.fullmatch(signs.images, name)]
-    by_port = [kind for kind, signs in known.items() if set(signs.ports) & set(ports)]
-    return next((kinds[0] for kinds in (by_command, by_image, by_port) if len(kinds) == 1), "")
+    all_signs = signs_by_kind()
+    by_command = [kind for kind, signs in all_signs.items() if signs.commands and re.search(signs.commands, command)]
+    by_image = [kind for kind, signs in all_signs.items() if signs.images and re.fullmatch(signs.images, name)]
+    by_port = [kind for kind, signs in all_signs.items() if set(signs.ports) & set(ports)]
+    for kinds in (by_command, by_image, by_port):
+        if len(kinds) == 1:
+            return kinds[0]
+    return ""

@@ -1,8 +1,8 @@
-"""Writes the key `servers` of a platform file for `chaosblink describe`.
+"""Writes the key `servers` of the YAML platform file that `chaosblink describe` prints.
 
-That key lists the containers or pods that run beside the stores, such as proxies and applications. We know nothing
-about them, but can take each away to see whether it is a single point of failure. `kinds` are the stores in the file,
-whose names these entries must not reuse.
+That key lists the containers or pods that run beside the stores (the databases), such as proxies and applications. We
+know nothing about them, but can take each away to see whether it is a single point of failure. In each function,
+`kinds` are the names of the stores in the file, which these entries must not reuse.
 """
 
 from __future__ import annotations
@@ -19,17 +19,25 @@ from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.file.server_keys import EACH, is_taken
 
 SERVICE = "com.docker.compose.service"
+_FINAL_NUMBER = re.compile(r"[-_.]?\d+$")
 ADVICE = f"These are no stores. `{EACH}-kill` takes them away too, to find single points of failure"
 
 
 def of_containers(containers: Iterable[dict[str, Any]], kinds: Collection[str], keys: Mapping[str, str]) -> list[str]:
-    """Return the lines for inspected containers. Those whose names differ only in a final number share an entry."""
-    alike = defaultdict(list)
-    for each in containers:
-        name = each["Name"].lstrip("/")
-        alike[re.sub(r"[-_.]?\d+$", "", (each["Config"].get("Labels") or {}).get(SERVICE) or name)].append(name)
-    entries = [(name, {CONTAINERS: names, **keys}) for name, names in alike.items()]
-    return [f"# {ADVICE}.", "# Remove any that must never be touched.", *_lines(entries, kinds)] if entries else []
+    """Return the lines for these outputs of `docker inspect`. Each entry also gets `keys`, such as `engine`.
+
+    Containers share an entry if they are of one Compose service, or if their names differ only in a final number.
+    """
+    containers_by_entry = defaultdict(list)
+    for container in containers:
+        name = container["Name"].lstrip("/")
+        compose_service = (container["Config"].get("Labels") or {}).get(SERVICE)
+        entry_name = _FINAL_NUMBER.sub("", compose_service or name)
+        containers_by_entry[entry_name].append(name)
+    entries = [(entry_name, {CONTAINERS: names, **keys}) for entry_name, names in containers_by_entry.items()]
+    if not entries:
+        return []
+    return [f"# {ADVICE}.", "# Remove any that must never be touched.", *_lines(entries, kinds)]
 
 
 def of_workloads(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) -> list[str]:
@@ -40,13 +48,18 @@ def of_workloads(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[st
 
 def _lines(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) -> list[str]:
     """Return the YAML for these entries, each under a valid and unique form of its name."""
-    named: dict[str, dict[str, Any]] = {}
-    for wanted, entry in entries:
-        name = re.sub(r"[^a-z0-9]+", "-", wanted.lower()).strip("-")[:30]
-        name = name if name[:1].isalpha() and not is_taken(name, kinds) else f"other-{name}".strip("-")
-        named[f"{name}-{len(named)}" if name in named else name] = entry
-    return [f"{SERVERS}:", *(f"  {_flow({name: entry})[1:-1]}" for name, entry in sorted(named.items()))]
+    by_name: dict[str, dict[str, Any]] = {}
+    for proposed_name, entry in entries:
+        name = re.sub(r"[^a-z0-9]+", "-", proposed_name.lower()).strip("-")[:30]
+        if not name[:1].isalpha() or is_taken(name, kinds):
+            name = f"other-{name}".strip("-")
+        if name in by_name:
+            name = f"{name}-{len(by_name)}"
+        by_name[name] = entry
+    return [f"{SERVERS}:", *(f"  {_one_line(name, entry)}" for name, entry in sorted(by_name.items()))]
 
 
-def _flow(value: Any) -> str:
-    return yaml.safe_dump(value, default_flow_style=True, sort_keys=False, width=10_000).strip()
+def _one_line(name: str, entry: dict[str, Any]) -> str:
+    """Return `name: {key: value, ...}`."""
+    in_braces = yaml.safe_dump({name: entry}, default_flow_style=True, sort_keys=False, width=10_000).strip()
+    return in_braces[1:-1]

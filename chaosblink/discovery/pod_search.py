@@ -1,0 +1,181 @@
+"""Finds the servers among the pods of a Kubernetes namespace, for `chaosblink describe`. It only reads.
+
+Each product (a "kind" of server) has `Signs`, which list its ports and its installers: the charts and operators that
+are known to install it. A pod is recognized by its installer's labels, or else by its ports. The pods of one kind and
+of one installation (one release of an installer) form a `PodGroup`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from chaosblink.components.installers import UNKNOWN_INSTALLER, Installer
+from chaosblink.components.signs import Signs
+from chaosblink.discovery.labels import labels, selects
+from chaosblink.discovery.pod_group import NamespaceObjects, PodGroup
+from chaosblink.discovery.pod_services import in_front
+from chaosblink.discovery.recognition import signs_by_kind
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file import label_selectors
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+
+IGNORED_OWNERS = ("Job ", "Node ")
+"""The prefixes of `owner_of` for pods that are no servers to test. A Node owns the pods of the control plane."""
+
+
+class _Server(NamedTuple):
+    """A server in a pod."""
+
+    kind: str
+    port: int
+    container: str
+
+
+class _GroupKey(NamedTuple):
+    """What the servers of one group have in common."""
+
+    kind: str
+    port: int
+    installer_name: str
+    installation: str
+
+
+class _GroupMember(NamedTuple):
+    pod: Json
+    installer: Installer
+    container: str
+
+
+def groups_in(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[PodGroup]:
+    """Yield the groups of servers among the pods of one namespace."""
+    all_signs = signs_by_kind()
+    groups: dict[_GroupKey, list[_GroupMember]] = defaultdict(list)
+    for pod in pods:
+        if owner_of(pod).startswith(IGNORED_OWNERS):
+            continue
+        installer = _installer_of(pod, all_signs)
+        installation = ",".join(labels(pod).get(key, "") for key in installer.installation_labels) or owner_of(pod)
+        pods_services = [service for service in services if selects(service, pod)]
+        for server in _servers_in(pod, installer, pods_services, all_signs):
+            group_key = _GroupKey(server.kind, server.port, installer.name, installation)
+            groups[group_key].append(_GroupMember(pod, installer, server.container))
+    if not groups:
+        return
+    around = _namespace_objects(api, namespace, pods)
+    for group_key, members in groups.items():
+        member_pods = [member.pod for member in members]
+        yield PodGroup(
+            kind=group_key.kind,
+            port=group_key.port,
+            owner=owners_of(member_pods),
+            pods=member_pods,
+            services=services,
+            installer=members[0].installer,
+            container=members[0].container,
+            around=around,
+        )
+
+
+def _installer_of(pod: Json, all_signs: dict[str, Signs]) -> Installer:
+    """Return the first installer whose labels the pod has."""
+    for signs in all_signs.values():
+        for installer in signs.installers:
+            if installer.selector and label_selectors.selects(installer.selector, labels(pod)):
+                return installer
+    return UNKNOWN_INSTALLER
+
+
+def _namespace_objects(api: Api, namespace: str, pods: list[Json]) -> NamespaceObjects:
+    """List a namespace's EndpointSlices, and the keys of its Secrets, as far as the user may."""
+    slices = list_if_allowed(api, f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
+    secrets = list_if_allowed(api, f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type!=helm.sh/release.v1")
+    secret_keys = None
+    if secrets is not None:
+        secret_keys = {secret["metadata"]["name"]: list(secret.get("data") or {}) for secret in secrets}
+    return NamespaceObjects(pods, slices or [], secret_keys)
+
+
+def list_if_allowed(api: Api, path: str, **query: Any) -> list[Json] | None:
+    """Return a list of objects, or None if the API refuses. We can do without them, and then guess more."""
+    try:
+        return list(api.ask(f"list {path.rpartition('/')[2]}", path, **query)["items"] or [])
+    except Away:  # the API does not answer at all
+        raise
+    except PlatformError:
+        return None
+
+
+def _servers_in(pod: Json, installer: Installer, services: list[Json], all_signs: dict[str, Signs]) -> list[_Server]:
+    """Return the servers in a pod. `services` are those that select the pod."""
+    containers = [container for container in pod["spec"]["containers"] if not in_front(container)]  # no proxies
+    service_ports = [port for service in services for port in service["spec"].get("ports") or []]
+    target_ports = [port.get("targetPort", port["port"]) for port in service_ports]  # numbers or names
+    if installer.kind and containers:
+        return [_installers_server(installer, containers, target_ports)]
+
+    recognized = []
+    for container in containers:
+        port_by_kind = _declared_kinds(container, all_signs)
+        if len(port_by_kind) == 1:  # a container with the ports of several kinds is a proxy
+            [(kind, port)] = port_by_kind.items()
+            recognized.append(_Server(kind, port, container["name"]))
+
+    # A lone container that declares no known port is recognized by the port to which its Service leads.
+    kind_by_port = kinds_by_port(all_signs)
+    known_targets = set(target_ports) & set(kind_by_port)
+    declares_known_port = any(_declared_kinds(container, all_signs) for container in pod["spec"]["containers"])
+    if len(containers) == 1 and len(known_targets) == 1 and not declares_known_port:
+        [port] = known_targets
+        recognized.append(_Server(kind_by_port[port], port, containers[0]["name"]))
+    return recognized
+
+
+def _installers_server(installer: Installer, containers: list[Json], target_ports: list[int | str]) -> _Server:
+    """Return the server in a pod whose installer names the kind. Prefer a port to which a Service leads."""
+    with_its_ports = [container for container in containers if set(installer.ports) & set(declared_ports(container))]
+    container = (with_its_ports or containers)[0]
+    targets_by_name = [
+        port["containerPort"] for port in container.get("ports") or [] if port.get("name") in target_ports
+    ]
+    served = [port for port in installer.ports if port in target_ports or port in targets_by_name]
+    return _Server(installer.kind, (served or installer.ports)[0], container["name"])
+
+
+def _declared_kinds(container: Json, all_signs: dict[str, Signs]) -> dict[str, int]:
+    """Return each kind whose port number or port name a container declares, with the first such port."""
+    kind_by_port = kinds_by_port(all_signs)
+    kind_by_port_name = {name: kind for kind, signs in all_signs.items() for name in signs.port_names}
+    port_by_kind: dict[str, int] = {}
+    for port in container.get("ports") or []:
+        if kind := kind_by_port.get(port["containerPort"]) or kind_by_port_name.get(port.get("name", "")):
+            port_by_kind.setdefault(kind, port["containerPort"])
+    return port_by_kind
+
+
+def kinds_by_port(all_signs: dict[str, Signs]) -> dict[int, str]:
+    """Return the kind of server that usually listens on each port."""
+    return {port: kind for kind, signs in all_signs.items() for port in signs.ports}
+
+
+def declared_ports(container: Json) -> list[int]:
+    """Return the ports that a container declares."""
+    return [port["containerPort"] for port in container.get("ports") or []]
+
+
+def owner_of(pod: Json) -> str:
+    """Return what manages a pod, as in `StatefulSet db`; for a Deployment's pod, that and not its ReplicaSet."""
+    references = pod["metadata"].get("ownerReferences")
+    if not references:
+        return f"Pod {pod['metadata']['name']}"
+    owner = references[0]
+    if owner["kind"] != "ReplicaSet":
+        return f"{owner['kind']} {owner['name']}"
+    template_hash = labels(pod).get("pod-template-hash", "")
+    return f"Deployment {owner['name'].removesuffix(f'-{template_hash}')}"
+
+
+def owners_of(pods: list[Json]) -> str:
+    """Return the distinct owners of these pods, separated by commas."""
+    return ", ".join(sorted({owner_of(pod) for pod in pods}))
