@@ -1,10 +1,11 @@
-"""Defines the records that clients and observers write during a round, and reads and writes them as JSON lines.
+"""Defines the records of a round (one execution of a fault), and reads and writes them as JSON lines.
 
 As in Jepsen, a *history* is the list of the clients' operations. A *timeline* lists all other events, and *final reads*
 are the contents of each server at the end. All times are on one monotonic clock.
 
-A *path* is one client's route to one store, such as `vault/fresh`. *Patient* paths have no deadline, and look for lost
-writes and second leaders. *Stock* clients are ordinary client libraries with their own pools and retries.
+A *store* is a database under test, or one *set* of it: a shard with its own leader. A *path* is one kind of client of
+one store, such as `vault/fresh`. *Patient* paths have no deadline, and look for lost writes and second leaders. *Stock*
+clients are ordinary client libraries with their own pools and retries. The *edge* is the platform's load balancer.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from chaosblink.system.redaction import without_known
 Outcome = Literal["ok", "fail", "unknown"]
 """`fail` means that an operation certainly had no effect. After a timeout, its outcome is `unknown`."""
 ArrivalOutcome = Literal["in", "gave up", "crowded", "behind"]
-"""The last two were not sent: too many people were waiting for the platform, or the generator was late."""
+"""How a simulated login ended. It was never sent if too many were waiting (`crowded`) or we were late (`behind`)."""
 
 # Stores and paths
 BEHIND = {
@@ -53,10 +54,12 @@ UNANSWERED = "no answer"
 """The reason of a stock client's write that was still waiting when the recording ended."""
 STOCK_ID = "stock-"
 """The prefix of an id that a stock client has stored. Its other writes cannot be looked for."""
-THROUGH_EDGE, DIRECT, PLAIN, CONFIRMED = "patient", "patient-direct", "patient-plain", "patient-confirmed"
+THROUGH_EDGE = "patient"
+DIRECT = "patient-direct"  # straight to the leader
+PLAIN = "patient-plain"
+CONFIRMED = "patient-confirmed"  # while the writers with a deadline make plain writes
 PATIENT_KINDS = THROUGH_EDGE, DIRECT, PLAIN, CONFIRMED
-"""The second part of a patient path's name. The first goes through the load balancer, and the second straight to the
-leader. On Redis, all but PLAIN confirm each write with `WAIT`. Beside CONFIRMED, timed writers make plain writes."""
+"""The second part of a patient path's name. On Redis, all but PLAIN confirm each write with `WAIT`."""
 
 # Events
 OTHERS = "others"
@@ -68,7 +71,7 @@ MACHINE = "machine"
 STILL_AWAY = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
 NOTHING_DONE = "nothing was done: "
-"""Marks, in the toolkit's log, why an experiment ended before its fault."""
+"""Marks, in the Chaos Toolkit's log, why an experiment ended before its fault."""
 MAINTENANCE = "maintenance"
 """The kind of the events about the user's own maintenance. Each has `before`, `begins`, `ends`, `unfinished` or
 `after`."""
@@ -306,18 +309,21 @@ def read_arrivals(path: Path) -> list[Arrival]:
 def read_requests(path: Path) -> list[dict[str, Any]]:
     """Return every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
     with path.open(encoding="utf-8") as lines:
-        found = (json.loads(line) for line in lines if line.endswith("\n"))
-        return [*map(_interned, found)] if path.stat().st_size > _LARGE else [*found]
+        requests = (json.loads(line) for line in lines if line.endswith("\n"))
+        if path.stat().st_size > _LARGE:
+            return [_interned(request) for request in requests]
+        return list(requests)
 
 
 class Tail:
     """The lines that are appended to a file from now on; with `from_start`, its earlier lines too."""
 
     def __init__(self, path: Path, from_start: bool = False) -> None:
-        self._path, self._offset = path, path.stat().st_size if path.exists() and not from_start else 0
+        self._path = path
+        self._offset = path.stat().st_size if path.exists() and not from_start else 0
 
     def new_lines(self, skip_torn: bool = True) -> Iterator[dict[str, Any]]:
-        """Yield the complete lines since the last call. One that a full disk has torn is skipped, or an error."""
+        """Yield the complete lines since the last call. A full disk may tear one; without `skip_torn`, that raises."""
         if not self._path.exists():
             return
         with self._path.open("rb") as file:
@@ -332,7 +338,7 @@ class Tail:
 
 
 def _interned(value: Any) -> Any:
-    """Return JSON data in which equal texts are one object."""
+    """Return JSON data in which equal texts are one object, which saves memory."""
     if isinstance(value, str):
         return sys.intern(value)
     if isinstance(value, dict):
@@ -348,12 +354,13 @@ def _records(path: Path, shape: type[Record]) -> list[Record]:
         return []
     if path.stat().st_size > _LARGE:
         return list(_line_by_line(path, shape))
-    complete = path.read_bytes().rpartition(b"\n")[0]
-    # msgspec is ten times as fast, but it names no line, skips empty ones and ignores keys that it does not know.
+    complete_lines = path.read_bytes().rpartition(b"\n")[0]
+    # msgspec is ten times as fast, but too lenient. At any doubt, fall back to the reader that names the wrong line.
     with suppress(msgspec.DecodeError, ValueError, TypeError):
-        shape(**json.loads(complete.partition(b"\n")[0]))
-        records = msgspec.json.Decoder(shape).decode_lines(complete)
-        if len(records) == complete.count(b"\n") + 1:
+        first_line = complete_lines.partition(b"\n")[0]
+        shape(**json.loads(first_line))  # raises for an unknown key, which msgspec would ignore
+        records = msgspec.json.Decoder(shape).decode_lines(complete_lines)
+        if len(records) == complete_lines.count(b"\n") + 1:  # otherwise msgspec has skipped an empty line
             return records
     return list(_line_by_line(path, shape))
 

@@ -2,7 +2,7 @@
 
 A component is a kind of server, such as a database. An `Instance` is one of its servers, and a `Lifetime` is one run of
 that server's main process. A `Service` says how clients reach a component, and with which account. The services of all
-components are the platform's description.
+components are the platform's description. Users write it as a platform file, with an entry for each component.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ class PlatformError(Exception):
     """The platform cannot do what was requested; the message is one line with the next step. Exit code 2."""
 
     log_tail = ""
+    """The end of a log that explains the error, if there is one."""
 
 
 def one_line(error: BaseException) -> str:
@@ -62,7 +63,7 @@ FACTS = {
 }
 """What a store's service may state about its servers. Unless it does, the clients assume the opposite."""
 LIBRARIES, NO_LIBRARY = "libraries", "none"
-"""The setting of a `Service` that lists the stock clients to be judged, and its value for an empty list."""
+"""The setting of a `Service` that lists the client libraries which the user cares about, and its value for none."""
 LISTED = "listed"
 """The setting of a `Service` whose applications have a list of hosts, and search it for one that takes writes."""
 
@@ -114,16 +115,18 @@ def authority(address: str, port: int) -> str:
 def entrances(hosts: str, port: int = 0) -> list[tuple[str, int]]:
     """Return each host of `a,b:5433,::1,[::2]:5433` with its own port, or else with `port`."""
     addresses = []
-    for each in filter(None, hosts.split(",")):
-        host, _, own_port = each.rpartition(":")
-        addresses.append(
-            (host.strip("[]"), int(own_port)) if host.endswith("]") or each.count(":") == 1 else (each, port)
-        )
+    for entry in filter(None, hosts.split(",")):
+        host, _, own_port = entry.rpartition(":")
+        has_own_port = host.endswith("]") or entry.count(":") == 1  # a bare IPv6 address has several colons
+        if has_own_port:
+            addresses.append((host.strip("[]"), int(own_port)))
+        else:
+            addresses.append((entry, port))
     return addresses
 
 
 def joined(addresses: list[tuple[str, int]]) -> tuple[str, int]:
-    """Return the `address` and `port` of a service with these entrances. The port is the first one's."""
+    """Return the `address` and `port` of a service with these hosts and ports; the reverse of `entrances`."""
     port = addresses[0][1]
     return ",".join(host if own_port == port else authority(host, own_port) for host, own_port in addresses), port
 
@@ -131,11 +134,12 @@ def joined(addresses: list[tuple[str, int]]) -> tuple[str, int]:
 def instance_at(instances: Iterable[Instance], host: str, port: int = 0) -> Instance | None:
     """Return the instance that `host` refers to (see `Instance.is_at`); the port tells apart those that share it."""
     candidates = [instance for instance in instances if instance.is_at(host)]
-    ports = {(each.component, each.port) for each in candidates}
-    if len(ports) > len({each.component for each in candidates}):  # servers of one component share the host
-        candidates = [one for one in candidates if one.port == port] or [
-            one for one in candidates if port and one.own_port == port
-        ]
+    components = {instance.component for instance in candidates}
+    components_with_port = {(instance.component, instance.port) for instance in candidates}
+    if len(components_with_port) > len(components):  # several servers of one component share the host
+        by_our_port = [instance for instance in candidates if instance.port == port]
+        by_peers_port = [instance for instance in candidates if port and instance.own_port == port]
+        candidates = by_our_port or by_peers_port
     return next(iter(candidates), None)
 
 
@@ -148,11 +152,9 @@ def name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:
 def reached_at(instances: Iterable[Instance], host: str, port: int) -> tuple[str, int]:
     """Return where this machine reaches a server that a peer has named, which differs if its port is published."""
     instance = instance_at(instances, host, port)
-    return (
-        (instance.address, instance.port)
-        if instance and port == instance.own_port and host != instance.address
-        else (host, port)
-    )
+    if instance and port == instance.own_port and host != instance.address:
+        return instance.address, instance.port
+    return host, port
 
 
 @dataclass(frozen=True, slots=True)

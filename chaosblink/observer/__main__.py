@@ -1,7 +1,8 @@
-"""`python -m chaosblink.observer SPEC.json`: records the servers' roles and the use of CPU during a round.
+"""`python -m chaosblink.observer SPEC.json`: the child process that watches the servers during a fault experiment.
 
-It appends to the round's timeline until it is signalled or its parent is gone. It prints one JSON line a second with
-its own cost: {"seconds": n, "cpu_percent": n}.
+It polls each server for its role, samples CPU use and this machine's speed, and appends all that as events to the
+experiment's timeline. It runs until it is signalled or its parent is gone. Once a second, it prints its own cost:
+{"seconds": n, "cpu_percent": n}.
 """
 
 from __future__ import annotations
@@ -21,16 +22,16 @@ from chaosblink.clients.prober import Recorder
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
-from chaosblink.observer.spec import ObserverSpec, read_observer_spec
+from chaosblink.observer.spec import AgentCpu, ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import Watches
 from chaosblink.system import plugins
 from chaosblink.system.child_process import quieten, take_precedence, watch
 
 FLUSH_S = 0.2
-PACE_EVERY_S = 0.25
+SPEED_EVERY_S = 0.25
 """Seconds between two samples of the machine's speed, which take about 1 ms each."""
 _AGENTS_EVERY = 4
-"""The agents are asked at every fourth sample. Their figures only feed a chart, and each costs a request to the API."""
+"""Our agents on a cluster's nodes are asked at every fourth sample: each request is costly, and only feeds a chart."""
 
 
 async def run(spec: ObserverSpec) -> None:
@@ -40,11 +41,11 @@ async def run(spec: ObserverSpec) -> None:
     recorder = Recorder(Path(spec.folder), [])
     watches = Watches(spec, recorder)
     jobs = [
-        watch(stopping),
-        _write(recorder),
+        watch(stopping),  # sets `stopping` at a signal, or when the parent is gone
+        _flush_and_report_own_cpu(recorder),
         _sample_cpu(spec, recorder),
         watches.run(),
-        follow(spec.book, watches.turn),
+        follow(spec.book, watches.update),  # a server may come back at another address
     ]
     if spec.shares_cores:  # otherwise this machine says nothing about that of the servers
         jobs.append(_sample_speed(recorder))
@@ -66,38 +67,56 @@ async def _sample_speed(recorder: Recorder) -> None:
         event = machine.sample()
         event.data["idle"] = idle.sample()
         recorder.event(event)
-        await asyncio.sleep(PACE_EVERY_S)
+        await asyncio.sleep(SPEED_EVERY_S)
 
 
 async def _sample_cpu(spec: ObserverSpec, recorder: Recorder) -> None:
+    """Record the servers' CPU use until cancelled, in the way that fits where they run."""
     if spec.processes:
-        samplers = [kind(spec) for kind in plugins.every("samplers").values()]
-        while True:
-            for event in [event for each in samplers for event in each.sample()]:
-                recorder.event(event)
-            await asyncio.sleep(1 / spec.cpu_hz)
-    if spec.agents:
-        agents, stolen = AgentSampler(spec.agents), machine.StealSampler()
-        for turn in itertools.cycle(range(_AGENTS_EVERY)):
-            for event in [*stolen.sample(), *([] if turn else await asyncio.to_thread(agents.sample))]:
-                recorder.event(event)
-            await asyncio.sleep(1 / spec.cpu_hz)
-    await asyncio.Future()  # until cancelled
+        await _sample_local_processes(spec, recorder)
+    elif spec.agents:
+        await _sample_pods(spec.agents, spec.cpu_hz, recorder)
+    else:
+        await asyncio.Future()  # returning would end the process
 
 
-async def _write(recorder: Recorder) -> None:
+async def _sample_local_processes(spec: ObserverSpec, recorder: Recorder) -> None:
+    samplers = [sampler_class(spec) for sampler_class in plugins.every("samplers").values()]
+    while True:
+        events = [event for sampler in samplers for event in sampler.sample()]
+        for event in events:
+            recorder.event(event)
+        await asyncio.sleep(1 / spec.cpu_hz)
+
+
+async def _sample_pods(agents: AgentCpu, hz: float, recorder: Recorder) -> None:
+    pods = AgentSampler(agents)
+    stolen = machine.StealSampler()
+    for number in itertools.count():
+        events = stolen.sample()
+        if number % _AGENTS_EVERY == 0:
+            events += await asyncio.to_thread(pods.sample)
+        for event in events:
+            recorder.event(event)
+        await asyncio.sleep(1 / hz)
+
+
+async def _flush_and_report_own_cpu(recorder: Recorder) -> None:
     """Flush five times a second. Once a second, print this process's CPU use and record it as a `cpu` event."""
-    before, used, reports = time.monotonic(), time.process_time(), 0
+    before = time.monotonic()
+    cpu_s_before = time.process_time()
+    reports = 0
     while True:
         await asyncio.sleep(FLUSH_S)
         recorder.flush()
         now = time.monotonic()
         if now - before >= 1:
-            percent = round((time.process_time() - used) / (now - before) * 100, 1)
+            percent = round((time.process_time() - cpu_s_before) / (now - before) * 100, 1)
             recorder.event(Event(time.monotonic_ns(), "cpu", {"instance": "observer", "percent": percent, "rss": 0}))
             reports += 1
             print(json.dumps({"seconds": reports, "cpu_percent": percent}), flush=True)
-            before, used = now, time.process_time()
+            before = now
+            cpu_s_before = time.process_time()
 
 
 def main() -> int:
@@ -107,11 +126,11 @@ def main() -> int:
         return 2
     try:
         spec = read_observer_spec(Path(sys.argv[1]))
-        Watches(spec, Recorder(Path(spec.folder), []))
+        Watches(spec, Recorder(Path(spec.folder), []))  # only to see that the secrets can be read
     except (OSError, ValueError, TypeError, KeyError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
-    take_precedence()
+    take_precedence()  # over the servers, so that our own delays do not look like theirs
     uvloop.run(run(spec))
     return 0
 

@@ -1,4 +1,7 @@
-"""Samples the CPU and memory use of pods by asking our agent on each node of the cluster."""
+"""Samples the CPU and memory use of the servers' pods during a fault experiment, for the report's charts.
+
+An agent is our privileged pod on each node of the cluster. It sees the processes of the other pods there.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,7 @@ from chaosblink.observer.spec import AgentCpu
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 
 WITHIN_S = 1.0
+"""Seconds for an agent to answer."""
 
 
 class AgentSampler:
@@ -23,7 +27,8 @@ class AgentSampler:
         credentials = Credentials(Path(spec.tls), Path(spec.token_file))
         self._spec = spec
         self._agents = {node: Agent(node, address, credentials) for node, address in spec.addresses.items()}
-        self._before: dict[str, tuple[int, float]] = {}
+        self._previous: dict[str, tuple[int, float]] = {}
+        """By pod, the time of its last sample in ns, and its CPU seconds until then."""
 
     def sample(self) -> list[Event]:
         """Return a `cpu` event per instance, except on its first sample (the baseline) or if its agent is silent."""
@@ -37,13 +42,16 @@ class AgentSampler:
             reply = self._agents[node].ask("cpu", {"pods": pods}, WITHIN_S)
         except PlatformError:
             return []
-        events, now = [], reply.earliest(reply.replied)
-        for name, (cpu_s, resident) in reply.result.items():
-            then, cpu_s_then = self._before.get(name, (0, 0.0))
-            self._before[name] = (now, cpu_s)
-            if then:
-                # Counters reset after a kill, so a negative difference counts as zero.
-                percent = round(max(0.0, cpu_s - cpu_s_then) / ((now - then) / 1e9) * 100, 1)
-                data = {"instance": name, "percent": percent, "rss": resident}
-                events.append(Event(now, "cpu", data | {"component": self._spec.components.get(name, "")}))
+        now_ns = reply.earliest(reply.replied)  # the agent's time of the reply, converted to our clock
+        events = []
+        for pod, (cpu_s, rss) in reply.result.items():
+            previous_ns, previous_cpu_s = self._previous.get(pod, (0, 0.0))
+            self._previous[pod] = (now_ns, cpu_s)
+            if previous_ns:
+                used_s = max(0.0, cpu_s - previous_cpu_s)  # counters reset after a kill
+                elapsed_s = (now_ns - previous_ns) / 1e9
+                percent = round(used_s / elapsed_s * 100, 1)
+                component = self._spec.components.get(pod, "")
+                data = {"instance": pod, "percent": percent, "rss": rss, "component": component}
+                events.append(Event(now_ns, "cpu", data))
         return events

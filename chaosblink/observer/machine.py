@@ -1,4 +1,7 @@
-"""Measures this machine: idle and stolen time, the waits for a CPU, and how long a fixed piece of work takes."""
+"""Measures how busy and how fast this machine is: idle and stolen time, waits for a CPU, and a small benchmark.
+
+The observer samples these during a fault experiment. The checkers use them to tell a slow machine from a slow failover.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from chaosblink.history import MACHINE, STOLEN, Event
 from chaosblink.observer.processes import TICK_S
@@ -23,22 +27,37 @@ STAT = Path("/proc/stat")
 STEAL = 7
 """The field of /proc/stat with the time that a hypervisor has taken."""
 _IDLE, _IOWAIT = 3, 4
-_THROTTLING = ("nr_throttled", "nr_periods")
+
+
+class _Counters(NamedTuple):
+    """The kernel's running totals for the cores that this process may use."""
+
+    idle_ticks: int
+    all_ticks: int
+    throttled_periods: int
+    """The scheduler periods in which a control group has reached its CPU limit."""
+    all_periods: int
 
 
 def sample() -> Event:
-    """Return how long the work took, without any wait for a CPU: the platform's own load must not excuse it."""
-    began, used = time.perf_counter_ns(), time.thread_time_ns()
+    """Run the benchmark, and return an event with its CPU time.
+
+    Waits for a CPU are left out, because the platform's own load must not pass for a slow machine.
+    """
+    began_ns = time.perf_counter_ns()
+    cpu_before_ns = time.thread_time_ns()
     json.loads(json.dumps(RECORDS))
-    took = time.perf_counter_ns() - began
-    took = min(took, time.thread_time_ns() - used or took)  # some sandboxes count CPU time only in steps of 10 ms
-    return Event(time.monotonic_ns(), MACHINE, {"work_us": round(took / 1e3)})
+    wall_ns = time.perf_counter_ns() - began_ns
+    cpu_ns = time.thread_time_ns() - cpu_before_ns
+    # Some sandboxes count CPU time only in steps of 10 ms, so it may be 0 or too high.
+    work_ns = min(wall_ns, cpu_ns) if cpu_ns else wall_ns
+    return Event(time.monotonic_ns(), MACHINE, {"work_us": round(work_ns / 1e3)})
 
 
 def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
-    """Measure for two seconds how many times as long work takes here as on the reference machine.
+    """Measure for two seconds how many times slower this machine is than the one on which our limits were set.
 
-    `other_samples` returns the CPU use of other programs, which adds to the slowness.
+    `other_samples` returns the CPU use of other programs, which adds to the slowness. By default there is none.
     """
     from chaosblink.judgement.checkers.slowness import Slowness  # the checkers are slow to import
 
@@ -46,7 +65,7 @@ def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
 
 
 def _samples(other_samples: Callable[[], list[Event]]) -> list[Event]:
-    """Return two seconds of samples, each after a pause as in a round."""
+    """Return two seconds of samples. Each follows a pause, as the observer's do."""
     events = other_samples()
     for _ in range(21):
         time.sleep(0.1)
@@ -58,7 +77,8 @@ def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
     """Return for how long at least one task has waited for a CPU; None without pressure stall information."""
     for place in places:
         with suppress(OSError, ValueError):  # the file exists but is unreadable if the kernel was started without it
-            return int(place.read_text().partition("\n")[0].rpartition("total=")[2])
+            first_line = place.read_text().partition("\n")[0]  # some avg10=0.00 avg60=0.00 avg300=0.00 total=123
+            return int(first_line.rpartition("total=")[2])
     return None
 
 
@@ -67,23 +87,32 @@ class IdleSampler:
 
     def __init__(self) -> None:
         self._cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
-        self._limits = [file for group in control_groups("cpu", Path("/")) if (file := group / "cpu.stat").exists()]
+        stat_files = [group / "cpu.stat" for group in control_groups("cpu", Path("/"))]
+        self._cgroup_stats = [file for file in stat_files if file.exists()]
         self._before = self._counters()
 
     def sample(self) -> float:
         """Return the share, 0 to 1. It is 0 if a container's CPU limit was reached for most of the time."""
-        before, self._before = self._before, self._counters()
-        idle, ticks, throttled, periods = (now - then for now, then in zip(self._before, before, strict=True))
-        return 0.0 if 2 * throttled > periods else round(idle / ticks, 2) if ticks else 1.0
+        before = self._before
+        now = self._before = self._counters()
+        throttled_periods = now.throttled_periods - before.throttled_periods
+        if 2 * throttled_periods > now.all_periods - before.all_periods:
+            return 0.0
+        ticks = now.all_ticks - before.all_ticks
+        return round((now.idle_ticks - before.idle_ticks) / ticks, 2) if ticks else 1.0
 
-    def _counters(self) -> tuple[int, int, int, int]:
-        rows = [line.split() for line in STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
-        if len(rows) > len(self._cores):  # a container may list only its own cores, with other numbers
-            rows = [row for row in rows if row[0] in self._cores]
-        ticks = [sum(int(row[1 + field]) for row in rows) for field in range(STEAL + 1)]
-        limits = [dict(line.split() for line in file.read_text().splitlines()) for file in self._limits]
-        throttled, periods = (max((int(each.get(key, 0)) for each in limits), default=0) for key in _THROTTLING)
-        return ticks[_IDLE] + ticks[_IOWAIT], sum(ticks), throttled, periods
+    def _counters(self) -> _Counters:
+        cores = [line.split() for line in STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
+        if len(cores) > len(self._cores):  # otherwise keep all: a container may list only its own, with other numbers
+            cores = [row for row in cores if row[0] in self._cores]
+        ticks_by_field = [sum(int(row[1 + field]) for row in cores) for field in range(STEAL + 1)]
+        groups = [dict(line.split() for line in file.read_text().splitlines()) for file in self._cgroup_stats]
+        return _Counters(
+            idle_ticks=ticks_by_field[_IDLE] + ticks_by_field[_IOWAIT],
+            all_ticks=sum(ticks_by_field),
+            throttled_periods=max((int(group.get("nr_throttled", 0)) for group in groups), default=0),
+            all_periods=max((int(group.get("nr_periods", 0)) for group in groups), default=0),
+        )
 
 
 class StealSampler:
@@ -97,9 +126,14 @@ class StealSampler:
 
     def sample(self) -> list[Event]:
         """Return one `stolen` event, none the first time."""
-        now, stolen = time.monotonic_ns(), busy_s(STEAL)
-        before, self._before = self._before, (now, stolen)
-        return [Event(now, STOLEN, share(stolen - before[1], now - before[0]))] if before else []
+        now_ns = time.monotonic_ns()
+        stolen_s = busy_s(STEAL)
+        before = self._before
+        self._before = (now_ns, stolen_s)
+        if not before:
+            return []
+        before_ns, stolen_s_before = before
+        return [Event(now_ns, STOLEN, share(stolen_s - stolen_s_before, now_ns - before_ns))]
 
 
 def share(used_s: float, within_ns: int) -> dict[str, float]:

@@ -22,38 +22,44 @@ class Process:
     pid: int
     parent: int
     started: int
+    """In clock ticks since boot."""
     cpu_s: float
     rss: int
+    """In bytes."""
     kernel: bool = False
     """Whether it is a kernel thread."""
 
 
 class ProcessTable:
-    """Reads a process again only if it has run since, or if its parent is gone: most of them sleep."""
+    """A cache of /proc. Most processes sleep, so it rereads one only if it has run since, or has lost its parent."""
 
     def __init__(self) -> None:
         self._known: dict[int, tuple[int, Process]] = {}
+        """By pid, a process's CPU clock in ns, and its record at that time."""
 
     def read(self) -> dict[int, Process]:
         """Return all processes of the machine, without those that end meanwhile."""
         pids = {int(name) for name in os.listdir("/proc") if name.isdigit()}  # noqa: PTH208 - Path objects are slow
-        before, self._known = self._known, {}
+        before = self._known
+        self._known = {}
         for pid in pids:
             try:
-                ran = _ran_ns(pid)
-                had, process = before.get(pid, (0, None))
-                if not process or not ran or ran != had or (process.parent and process.parent not in pids):
+                cpu_ns = _cpu_clock_ns(pid)
+                cpu_ns_before, process = before.get(pid, (0, None))
+                may_have_run = not cpu_ns or cpu_ns != cpu_ns_before
+                if not process or may_have_run or (process.parent and process.parent not in pids):
                     process = _process(pid)
-            except OSError:
+            except OSError:  # it has ended
                 continue
-            self._known[pid] = ran, process
+            self._known[pid] = cpu_ns, process
         return {pid: process for pid, (_, process) in self._known.items()}
 
 
-def _ran_ns(pid: int) -> int:
-    """Read the clock that clock_getcpuclockid(3) names; 0 if /proc shows pids that this process cannot address."""
+def _cpu_clock_ns(pid: int) -> int:
+    """Return a process's CPU time, which is cheaper to read than /proc; 0 if we cannot address its pid."""
+    clock_id = ~pid << 3 | 2  # as clock_getcpuclockid(3) computes it, which Python lacks
     try:
-        return time.clock_gettime_ns(~pid << 3 | 2)
+        return time.clock_gettime_ns(clock_id)
     except OSError:
         return 0
 
@@ -61,6 +67,15 @@ def _ran_ns(pid: int) -> int:
 def _process(pid: int) -> Process:
     """Read /proc/PID/stat (proc(5)); OSError if the process has ended."""
     with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:  # noqa: PTH123
-        fields = file.read(1024).rpartition(b")")[2].split(maxsplit=22)
-    cpu, kernel = sum(map(int, fields[11:15])) * TICK_S, bool(int(fields[6]) & PF_KTHREAD)
-    return Process(pid, int(fields[1]), int(fields[19]), cpu, int(fields[21]) * PAGE, kernel)
+        after_name = file.read(1024).rpartition(b")")[2]  # the name in parentheses may contain anything
+    fields = after_name.split(maxsplit=22)  # fields[0] is the manual's field 3
+    cpu_ticks = sum(map(int, fields[11:15]))  # utime, stime, cutime, cstime
+    flags = int(fields[6])
+    return Process(
+        pid,
+        parent=int(fields[1]),
+        started=int(fields[19]),
+        cpu_s=cpu_ticks * TICK_S,
+        rss=int(fields[21]) * PAGE,
+        kernel=bool(flags & PF_KTHREAD),
+    )

@@ -1,4 +1,8 @@
-"""The observer's settings: which instances to ask, how often, and where each one's processes are found."""
+"""The settings of the observer, the child process that polls the servers' roles and CPU during a fault experiment.
+
+The run writes them to a JSON file. An instance is one server, and a component is a kind of server. A component's
+question is its query for a role, and its service is the address and account with which clients reach it.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +31,13 @@ class Processes:
 
 @dataclass(frozen=True, slots=True)
 class AgentCpu:
-    """How to ask the agents for the CPU of pods: files for the agents' TLS and token, addresses by node."""
+    """How to get the CPU use of pods from our agents, which run on each node of the cluster."""
 
     tls: str
+    """Where the certificates for talking to the agents are."""
     token_file: str
     addresses: dict[str, str]
+    """Each agent's address, by node."""
     pods: dict[str, list[dict[str, str]]]
     """By node; each as agents know it (namespace, name, uid)."""
     components: dict[str, str]
@@ -40,10 +46,10 @@ class AgentCpu:
 
 @dataclass(frozen=True, slots=True)
 class ObserverSpec:
-    """One observer's settings; it appends to `timeline.jsonl` in `folder` (the round's).
+    """One observer's settings. It appends to `timeline.jsonl` in `folder`.
 
-    Instances of the components in `focus` are asked `focus_hz` times a second, all others `others_hz` times.
-    A component whose question needs a missing file is not observed.
+    Instances of the components in `focus` (those under fault) are asked `focus_hz` times a second, and all others
+    `others_hz` times. A component whose question needs a missing file is not observed.
     """
 
     folder: str
@@ -74,12 +80,12 @@ class ObserverSpec:
 
     @property
     def known(self) -> Known:
-        """What the questions need, read on demand."""
+        """The credentials and addresses that the questions need, read on demand."""
         return Known(
-            lambda: self.ca_file,
-            lambda name: secret(self.file(name)),
-            lambda component: (instance for instance in self.instances if instance.component == component),
-            self.services,
+            ca_file=lambda: self.ca_file,
+            secret=lambda name: secret(self.file(name)),
+            instances=lambda component: (instance for instance in self.instances if instance.component == component),
+            services=self.services,
         )
 
     def file(self, name: str) -> str:

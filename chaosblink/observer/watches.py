@@ -1,6 +1,7 @@
-"""Polls each server for its role, and writes the changes to the round's timeline.
+"""Polls each server (`Instance`) for its role during a fault experiment, and records the changes as timeline events.
 
-A server that monitors others also reports a view: which server it takes for the leader of each set. A server that comes
+The product's `Server` class supplies the query (its "question"), and interprets the reply. A server that monitors
+others also reports views: which server it takes for the leader of each cluster that it watches. A server that comes
 back at another address, as a new pod does, is polled there.
 """
 
@@ -34,15 +35,27 @@ class Watch:
     """One instance, asked over one connection."""
 
     def __init__(
-        self, instance: Instance, kind: type[Server], known: Known, recorder: Listener, hz: float, patience_s: float
+        self,
+        instance: Instance,
+        server_class: type[Server],
+        known: Known,
+        recorder: Listener,
+        hz: float,
+        timeout_s: float,
     ) -> None:
-        """`hz` questions a second; no answer within `patience_s` is role "". OSError when a secret cannot be read."""
-        self._instance, self._kind, self._known, self._recorder = instance, kind, known, recorder
-        self._question = kind.asks(known)
+        """Prepare to ask `hz` times a second with the credentials in `known`; OSError if a secret cannot be read."""
+        self._instance = instance
+        self._server_class = server_class
+        self._known = known
+        self._recorder = recorder
+        self._question = server_class.asks(known)
         self._link = self._question.link(instance, known)
-        self._interval_s, self._patience_s = 1 / hz, patience_s
+        self._interval_s = 1 / hz
+        self._timeout_s = timeout_s
         self._last_recorded: dict[str, tuple[object, int]] = {}
-        self._views: set[str] = set()
+        """For the role and for each view, the last value that was recorded, and when."""
+        self._watched_clusters: set[str] = set()
+        """Every cluster of which the server has ever reported a view, so that we also record when it stops."""
 
     async def run(self) -> None:
         """Ask until cancelled. A question that takes longer than the interval delays only this instance's next one."""
@@ -50,7 +63,8 @@ class Watch:
         try:
             while True:
                 asked = time.monotonic_ns()
-                self._write(asked, *await self._ask())
+                answer, is_down = await self._ask()
+                self._record(asked, answer, is_down)
                 due = max(due + self._interval_s, self._last_tick())
                 await asyncio.sleep(due - time.monotonic())
         finally:
@@ -66,30 +80,34 @@ class Watch:
 
     async def _ask(self) -> tuple[Answer, bool]:
         """Return the answer, and whether the server is certainly down."""
-        reply, error = await reply_or_error(self._link, self._patience_s)
-        return self._kind.understood(reply, self._instance, self._known), self._proves_down(error)
+        reply, error = await reply_or_error(self._link, self._timeout_s)
+        return self._server_class.understood(reply, self._instance, self._known), self._proves_down(error)
 
     def _proves_down(self, error: BaseException | None) -> bool:
-        """Return whether the server does not run. One that is slow, full or cut off may still lead."""
+        """Return whether an error, or one of its causes, proves that the server does not run.
+
+        The difference matters, because a server that is only slow or cut off may still lead.
+        """
         while error is not None and not self._question.proves_down(error):
             error = error.__cause__ or error.__context__
         return error is not None
 
-    def _write(self, asked: int, answer: Answer, down: bool) -> None:
+    def _record(self, asked: int, answer: Answer, down: bool) -> None:
         now = time.monotonic_ns()
-        self._views |= set(answer.views)
+        self._watched_clusters |= set(answer.views)
         server = {"component": self._instance.component, "instance": self._instance.name}
         role: dict[str, object] = {"role": answer.role} if answer.role else {"role": "", "down": down}
         if answer.identity:
             role["identity"] = answer.identity
-        if self._changed("role", role, now):
+        if self._should_record("role", role, now):
             self._recorder.event(Event(now, "role", {**server, **role, "asked": asked}))
-        for watched_set in sorted(self._views):
-            sees = answer.views.get(watched_set, "")
-            if self._changed(f"view {watched_set}", sees, now):
-                self._recorder.event(Event(now, "view", {**server, "of": watched_set, "sees": sees, "asked": asked}))
+        for cluster in sorted(self._watched_clusters):
+            sees = answer.views.get(cluster, "")
+            if self._should_record(f"view {cluster}", sees, now):
+                self._recorder.event(Event(now, "view", {**server, "of": cluster, "sees": sees, "asked": asked}))
 
-    def _changed(self, what: str, value: object, now: int) -> bool:
+    def _should_record(self, what: str, value: object, now: int) -> bool:
+        """Return whether a value has changed or its heartbeat is due, and if so, note that it is recorded now."""
         before, at = self._last_recorded.get(what, (None, 0))
         if before == value and now - at < HEARTBEAT_NS:
             return False
@@ -103,19 +121,21 @@ _BACKGROUND_HZ = 0.125
 
 
 class Watches:
-    """A watch per instance that can be asked, each a task; the components in focus are asked more often."""
+    """A task with a `Watch` for each instance that can be asked. The components under fault are asked more often."""
 
     def __init__(self, spec: ObserverSpec, recorder: Listener) -> None:
         """OSError when a file the spec names cannot be read."""
         self._spec, self._recorder = spec, recorder
-        self._first = {instance: self._watch(instance) for instance in spec.instances if _can_ask(spec, instance)}
+        self._initial_watches = {
+            instance: self._watch(instance) for instance in spec.instances if _can_ask(spec, instance)
+        }
         self._tasks: dict[Instance, asyncio.Task[None]] = {}
 
     def start(self) -> None:
         """Start asking."""
-        self._tasks = {instance: asyncio.create_task(watch.run()) for instance, watch in self._first.items()}
+        self._tasks = {instance: asyncio.create_task(watch.run()) for instance, watch in self._initial_watches.items()}
 
-    def turn(self, now: list[Instance]) -> None:
+    def update(self, now: list[Instance]) -> None:
         """Ask the current instances and no old ones; an instance that moved is asked at its new address."""
         update_instances(self._spec.instances, now)
         for gone in set(self._tasks) - set(now):
@@ -139,11 +159,20 @@ class Watches:
 
     def _watch(self, instance: Instance) -> Watch:
         spec = self._spec
-        hz = _BACKGROUND_HZ if instance.component in spec.background else spec.others_hz
-        hz = spec.focus_hz if instance.component in spec.focus else hz
+        if instance.component in spec.focus:
+            hz = spec.focus_hz
+        elif instance.component in spec.background:
+            hz = _BACKGROUND_HZ
+        else:
+            hz = spec.others_hz
         return Watch(instance, KNOWN[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
 
 
 def _can_ask(spec: ObserverSpec, instance: Instance) -> bool:
-    kind = None if is_other(instance.component) else KNOWN.get(instance.component)
-    return kind is not None and (instance.component in spec.services or all(map(spec.file, kind.question.needs)))
+    """Return whether we know an instance's protocol, and have the account or the files that its question needs."""
+    if is_other(instance.component):  # the user's own proxies and applications
+        return False
+    server_class = KNOWN.get(instance.component)
+    if server_class is None:
+        return False
+    return instance.component in spec.services or all(spec.file(name) for name in server_class.question.needs)

@@ -1,6 +1,8 @@
 """Starts and stops a child process of the run (clients, observer, Locust, Chaos Toolkit), which never outlives it.
 
-`ChildProcess` is the run's side. `watch`, `take_precedence` and `quieten` are for use inside such a child.
+The run is the process that executes the fault experiments, and `ChildProcess` is its side. A child with clients prints
+counts for each of its paths (kinds of client, such as `etcd/fresh`), from which the run learns that they work.
+`watch`, `take_precedence` and `quieten` are for use inside a child.
 """
 
 from __future__ import annotations
@@ -22,20 +24,20 @@ from typing import Any
 from chaosblink.instances import PlatformError
 from chaosblink.system.forked import Forked
 
-_STAMP = re.compile(r"(?:\x1b\[\d*m)*\[[\d: -]+ (ERROR|CRITICAL)\] ")
+_ERROR_PREFIX = re.compile(r"(?:\x1b\[\d*m)*\[[\d: -]+ (ERROR|CRITICAL)\] ")
 """The beginning of an error line in the Chaos Toolkit's log: colour, time, level."""
 
 
 def what_went_wrong(log: str) -> str:
     """Return the Chaos Toolkit's errors from a log in one line, or the log's end if there are none."""
-    errors = [_STAMP.sub("", line) for line in log.splitlines() if _STAMP.match(line)]
+    errors = [_ERROR_PREFIX.sub("", line) for line in log.splitlines() if _ERROR_PREFIX.match(line)]
     return textwrap.shorten(" ".join(errors or log.splitlines()[-5:]), 1000, placeholder=" ...")
 
 
 def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Popen[bytes] | Forked:
     with log.open("ab") as errors:
         if command[:2] == [sys.executable, "-m"]:
-            return Forked(command[2], command[3:], errors, env)
+            return Forked(module=command[2], arguments=command[3:], errors=errors, env=env)
         return subprocess.Popen(
             ["setpriv", "--pdeathsig", "TERM", *command],
             stdin=subprocess.PIPE,
@@ -49,9 +51,9 @@ def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Pop
 class ChildProcess:
     """A child in its own session, so that Ctrl-C reaches only the run, which then ends its children in order.
 
-    The kernel ends the child when the run dies (PR_SET_PDEATHSIG), and its standard input closes then too.
-    Standard error goes to `log`. A line of JSON on standard output becomes `status`. As a context manager it is
-    stopped at the end.
+    When the run dies, the child gets SIGTERM: from the kernel (PR_SET_PDEATHSIG), or from its own thread if it was
+    forked. Standard error goes to `log`. A line of JSON on standard output becomes `status`. As a context manager it
+    is stopped at the end.
 
     `command` is a program with its arguments. This Python with `-m MODULE` is forked, which saves the imports.
     With `may_exit`, it is expected to end by itself.
@@ -60,10 +62,12 @@ class ChildProcess:
     def __init__(
         self, name: str, command: list[str], log: Path, env: dict[str, str] | None = None, *, may_exit: bool = False
     ) -> None:
-        self.name, self.log, self._may_exit = name, log, may_exit
+        self.name = name
+        self.log = log
+        self._may_exit = may_exit
         self.status: dict[str, dict[str, int]] = {}
         """For each client path, the child's latest count of operations that were `due`, `ok`, `fail` or `unknown`."""
-        self._sent: set[int] = set()
+        self._sent_signals: set[int] = set()
         """The signals with which we have stopped it."""
         self._process = _start(command, log, {**os.environ, **(env or {})})
         self._reader = threading.Thread(target=self._read, daemon=True)
@@ -76,6 +80,7 @@ class ChildProcess:
         self.stop()
 
     def _read(self) -> None:
+        """Keep the child's latest line of JSON as `status`, and copy its other output to the log."""
         assert self._process.stdout is not None
         for line in self._process.stdout:
             with contextlib.suppress(ValueError):  # a user's own step may print anything
@@ -118,8 +123,8 @@ class ChildProcess:
         """Whether the process has ended in a way that we neither expected nor caused."""
         if (code := self._process.poll()) is None:
             return False
-        if self._sent or self._may_exit:  # then only a signal from elsewhere is a surprise
-            return code < 0 and -code not in self._sent
+        if self._sent_signals or self._may_exit:  # then only a signal from elsewhere is a surprise
+            return code < 0 and -code not in self._sent_signals
         return True
 
     @property
@@ -144,20 +149,21 @@ class ChildProcess:
     def stop(self, within: float = 15) -> None:
         """Send SIGTERM and wait, then SIGKILL; no error if it has already ended."""
         if self._process.poll() is None:
-            self._sent.add(signal.SIGTERM)
+            self._sent_signals.add(signal.SIGTERM)
             self._process.send_signal(signal.SIGTERM)
         try:
             self.wait(within)
         except subprocess.TimeoutExpired:
-            self._sent.add(signal.SIGKILL)
+            self._sent_signals.add(signal.SIGKILL)
             self._process.kill()
             self.wait(5)
 
 
 async def watch(stopping: asyncio.Event) -> None:
-    """Set `stopping` when this process should end; runs for ever (cancel it).
+    """Inside a child, set `stopping` at SIGTERM or SIGINT, or when the parent is gone. It runs until it is cancelled.
 
-    PR_SET_PDEATHSIG is not used: it fires when the *thread* that started us ends, which a run may do at any time.
+    The parent is gone if standard input ends, or if the parent's pid changes. This does not rely on PR_SET_PDEATHSIG,
+    which fires as soon as the *thread* that started us ends.
     """
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):

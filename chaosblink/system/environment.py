@@ -1,10 +1,13 @@
 """Controls which of the caller's variables reach a process. The caller is the shell that started `chaosblink`.
 
+A variable such as `PGHOST` or `https_proxy` is meant for the user's own work, and would send our clients elsewhere.
+
 | for | function | sees of the caller's |
 |---|---|---|
-| a server of the platform | `minimal` | nothing |
-| a process of the suite | `clean` | `PASSED`, `CHAOSBLINK_*`, `XDG_*` |
-| a tool that needs the person's network and accounts (apt, pip, go, docker, kubectl) | `for_tools` | all |
+| a server of the platform under test | `minimal` | nothing |
+| one of our own child processes | `clean` | `PASSED`, `CHAOSBLINK_*`, `XDG_*` |
+| a tool that needs the user's network and accounts (apt, pip, go, docker, kubectl) | `for_tools` | all |
+| a command that the user has written | `of_caller` | all but `CHAOSBLINK_*` |
 | the libraries in this very process | `isolate`, `forget_network` | all but what they would use by mistake |
 """
 
@@ -54,8 +57,10 @@ NETWORK = ("CURL_CA_BUNDLE", "NETRC", "REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL
 
 CALLERS = dict(os.environ)
 """The caller's environment when this process began, with all that `isolate` and `forget_network` drop."""
-CARRIED, SECRETS = "EXPERIMENT_CALLERS_", "EXPERIMENT_SECRET_"
-"""Prefixes under which a round gives its experiment the variables that were dropped, and secrets."""
+CARRIED = "EXPERIMENT_CALLERS_"
+"""Under this prefix, a Chaos Toolkit process gets the variables that were dropped, where its libraries ignore them."""
+SECRETS = "EXPERIMENT_SECRET_"
+"""The same for secrets. `of_caller` removes both prefixes for the user's commands."""
 
 
 def minimal(**extra: str) -> dict[str, str]:
@@ -77,17 +82,19 @@ def for_tools(**extra: str) -> dict[str, str]:
 
 
 def of_caller() -> dict[str, str]:
-    """Return the environment for a command of the user. Within an experiment, restore the variables with a prefix."""
-    own = {**os.environ, **CALLERS}
-    variables = {name: value for name, value in own.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))}
+    """Return the environment for a command of the user, with the prefixed variables under their own names again."""
+    everything = {**os.environ, **CALLERS}
+    variables = {
+        name: value for name, value in everything.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))
+    }
     for prefix in (CARRIED, SECRETS):
-        variables |= {name.removeprefix(prefix): value for name, value in own.items() if name.startswith(prefix)}
+        variables |= {name.removeprefix(prefix): value for name, value in everything.items() if name.startswith(prefix)}
     return variables
 
 
 def isolate() -> None:
     """Drop variables that this process's libraries would use by mistake; proxies stay for a cluster."""
-    replace_with({name: value for name, value in for_tools().items() if not _foreign(name)})
+    replace_with({name: value for name, value in for_tools().items() if not _is_foreign(name)})
     if os.path.expanduser("~") == "~":  # noqa: PTH111 - a user without a home: Path.home() would raise
         os.environ["HOME"] = "/"
 
@@ -97,7 +104,7 @@ def forget_network() -> None:
 
     Exceptions in `no_proxy` are not enough, since httpx ignores networks there.
     """
-    replace_with({name: value for name, value in os.environ.items() if not _of_network(name)})
+    replace_with({name: value for name, value in os.environ.items() if not _is_network_setting(name)})
     os.environ["NETRC"] = os.devnull  # else requests sends the passwords of ~/.netrc
 
 
@@ -112,11 +119,11 @@ def as_called() -> Iterator[None]:
         replace_with(ours)
 
 
-def _foreign(name: str) -> bool:
+def _is_foreign(name: str) -> bool:
     return name in FOREIGN or name.startswith(FOREIGN_PREFIXES)
 
 
-def _of_network(name: str) -> bool:
+def _is_network_setting(name: str) -> bool:
     return name in NETWORK or name.lower().endswith("_proxy")
 
 

@@ -30,16 +30,20 @@ LONGEST_TMPDIR = 107 - len("/pymp-12345678/listener-12345678")
 
 
 def _ensure_server() -> None:
-    """Start the fork server, even if TMPDIR is long or the current folder has a file such as `secrets.py`."""
-    _context.set_forkserver_preload([*(each.module for each in plugins.installed("preload").values()), *LIBRARIES])
-    usual, added = tempfile.gettempdir(), "PYTHONSAFEPATH" not in os.environ
-    tempfile.tempdir = usual if len(os.fsencode(usual)) <= LONGEST_TMPDIR else "/tmp"
+    """Start multiprocessing's fork server, unless it runs already."""
+    plugin_modules = [entry_point.module for entry_point in plugins.installed("preload").values()]
+    _context.set_forkserver_preload([*plugin_modules, *LIBRARIES])
+    # Two settings change only while it starts. Its socket needs a short path. And without PYTHONSAFEPATH, a file
+    # such as `secrets.py` in the current folder would replace a module of the standard library.
+    usual_tempdir = tempfile.gettempdir()
+    had_safe_path = "PYTHONSAFEPATH" in os.environ
+    tempfile.tempdir = usual_tempdir if len(os.fsencode(usual_tempdir)) <= LONGEST_TMPDIR else "/tmp"
     os.environ.setdefault("PYTHONSAFEPATH", "1")
     try:
         forkserver.ensure_running()
     finally:
-        tempfile.tempdir = usual
-        if added:
+        tempfile.tempdir = usual_tempdir
+        if not had_safe_path:
             del os.environ["PYTHONSAFEPATH"]
 
 
@@ -88,9 +92,10 @@ def _file(connection: Connection, mode: str) -> IO[bytes]:
     return file
 
 
-def _end_with_the_run() -> None:
-    if run := parent_process():
-        run.join()
+def _end_with_parent() -> None:
+    """Wait in the child until the process that started it is gone, and then send SIGTERM to ourselves."""
+    if parent := parent_process():
+        parent.join()
         os.kill(os.getpid(), signal.SIGTERM)
 
 
@@ -98,7 +103,7 @@ def _run(module: str, arguments: list[str], streams: tuple[Connection, ...], env
     """Become the program in the forked process: take over its streams and environment, and run its module."""
     gc.freeze()  # a collection would copy every page of the libraries' objects
     os.setsid()
-    threading.Thread(target=_end_with_the_run, daemon=True).start()
+    threading.Thread(target=_end_with_parent, daemon=True).start()
     for number, stream in enumerate(streams):
         os.dup2(stream.fileno(), number)
         stream.close()

@@ -1,4 +1,8 @@
-"""Records which run holds a platform, so that the run's child processes may use the platform too."""
+"""Lets a run's child processes use the platform under test, although the run has locked it against other runs.
+
+The run writes a token both to the file `holder` in the platform's state directory, and to its children's environment.
+A child may use the platform while the two are equal and the run is alive.
+"""
 
 from __future__ import annotations
 
@@ -11,28 +15,25 @@ from pathlib import Path
 from chaosblink.system import processes
 
 HOLDER = "CHAOSBLINK_HOLDER"
-"""Environment of a run's child processes: the content of the platform's file `holder`, which the run has written.
-
-It begins with pid and start tick of the run's process. When the run is dead or the file has changed, the run's child
-processes may no longer use the platform.
-"""
+"""The variable with the token: the run's pid, its start in clock ticks (since pids are reused), and a random part."""
 
 
 @contextmanager
 def handed_on(state: Path) -> Iterator[None]:
     """Let child processes that start meanwhile use the platform in this directory, which this process holds."""
-    written, before = state / "holder", os.environ.get(HOLDER)
+    token_file = state / "holder"
+    previous_token = os.environ.get(HOLDER)
     holder = f"{os.getpid()} {processes.started(os.getpid())} {secrets.token_hex(8)}"
-    written.write_text(holder)
+    token_file.write_text(holder)
     os.environ[HOLDER] = holder
     try:
         yield
     finally:
         os.environ.pop(HOLDER, None)
-        if before is not None:
-            os.environ[HOLDER] = before
+        if previous_token is not None:
+            os.environ[HOLDER] = previous_token
         if holder_of(state) == holder:
-            written.unlink()
+            token_file.unlink()
 
 
 def is_held_for_us(state: Path) -> bool:
@@ -45,7 +46,7 @@ def is_held_for_us(state: Path) -> bool:
 
 
 def holder_of(state: Path) -> str:
-    """Return what the run that holds the platform in this directory has written (see `HOLDER`); empty without one."""
+    """Return the token of the run that holds the platform in this directory; empty if none does."""
     try:
         return (state / "holder").read_text()
     except FileNotFoundError:

@@ -13,11 +13,11 @@ _ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 @contextmanager
 def undisturbed() -> Iterator[None]:
     """Ignore a second Ctrl-C, SIGTERM or closed terminal during a clean-up."""
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in _ENDING}
+    old_handlers = {number: signal.signal(number, signal.SIG_IGN) for number in _ENDING}
     try:
         yield
     finally:
-        for number, handler in before.items():
+        for number, handler in old_handlers.items():
             signal.signal(number, handler)
 
 
@@ -29,12 +29,13 @@ def postponed() -> Iterator[list[int]]:
     """
     received: list[int] = []
     is_main = threading.current_thread() is threading.main_thread()  # no other thread is interrupted
+    # Signals without a handler in Python stay as they are.
     handled = [number for number in _ENDING if is_main and callable(signal.getsignal(number))]
-    before = {number: signal.signal(number, lambda caught, _: received.append(caught)) for number in handled}
+    old_handlers = {number: signal.signal(number, lambda caught, _: received.append(caught)) for number in handled}
     try:
         yield received
     finally:
-        for number, handler in before.items():
+        for number, handler in old_handlers.items():
             signal.signal(number, handler)
         for caught in received:
             signal.raise_signal(caught)

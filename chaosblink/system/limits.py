@@ -13,9 +13,12 @@ def allowed_cores(root: Path = Path("/")) -> float:
     """Return the cores that this process may use; `root` is where /proc and /sys lie."""
     cores = float(len(os.sched_getaffinity(0)))
     for group in control_groups("cpu", root):
-        quota = numbers_in(group / "cpu.max") or numbers_in(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
-        if len(quota) == 2 and quota[0] > 0:
-            cores = min(cores, quota[0] / quota[1])
+        # Version 2 has quota and period in one file, and version 1 in two. No limit is `max` or -1.
+        limit = numbers_in(group / "cpu.max") or numbers_in(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
+        if len(limit) == 2:
+            quota_us, period_us = limit
+            if quota_us > 0:
+                cores = min(cores, quota_us / period_us)
     return round(cores, 2)
 
 
@@ -39,7 +42,7 @@ def control_groups(controller: str, root: Path) -> Iterator[Path]:
     except OSError:
         return
     for line in lines:
-        _, names, path = line.split(":", 2)
+        _, names, path = line.split(":", 2)  # `4:cpu,cpuacct:/path` in version 1, and `0::/path` in version 2
         if names and controller not in names.split(","):
             continue
         top = root / "sys/fs/cgroup" / (controller if names else "")

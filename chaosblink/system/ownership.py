@@ -1,4 +1,7 @@
-"""Leaves files with the owner and the mode that their readers need, also under sudo."""
+"""Keeps files usable when chaosblink runs under sudo or with a strict umask.
+
+Under sudo, the reports and caches in the user's checkout would belong to root, so they are given back at the end.
+"""
 
 from __future__ import annotations
 

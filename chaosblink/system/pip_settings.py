@@ -16,21 +16,24 @@ PACKAGE_SOURCES = (
 
 
 def for_pip(python: Path) -> dict[str, str]:
-    """Return the environment in which this Python's pip installs into its own environment, whatever its settings."""
-    callers = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "PYTHON"))}
-    kept = {name: value for name, value in pip_settings(python).items() if name in PACKAGE_SOURCES}
-    settings = {f"PIP_{name.upper().replace('-', '_')}": value for name, value in kept.items()}
-    return {**callers, "PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", **settings}
+    """Return an environment for this Python's pip, in which only the user's `PACKAGE_SOURCES` apply.
+
+    Any other setting, such as `user`, could make pip install outside that Python's virtual environment.
+    """
+    without_pip = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "PYTHON"))}
+    sources = {name: value for name, value in pip_settings(python).items() if name in PACKAGE_SOURCES}
+    source_variables = {f"PIP_{name.upper().replace('-', '_')}": value for name, value in sources.items()}
+    return {**without_pip, "PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", **source_variables}
 
 
 def pip_settings(python: Path | str = sys.executable) -> dict[str, str]:
     """Return the settings of `pip install` from its files and variables, as pip itself merges them."""
     command = [python, "-I", "-m", "pip", "config", "list"]
-    asked = subprocess.run(command, capture_output=True, text=True, check=False)
-    lines = [line.partition("=") for line in asked.stdout.splitlines()]
-    return {
-        key.removeprefix(f"{section}."): ast.literal_eval(value)
-        for section in ("global", "install", ":env:")  # the last one counts
-        for key, _, value in lines
-        if key.startswith(f"{section}.")
-    }
+    output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    settings = {}
+    for section in ("global", "install", ":env:"):  # a later one overrides an earlier one
+        for line in output.splitlines():  # such as global.timeout='60'
+            key, _, quoted_value = line.partition("=")
+            if key.startswith(f"{section}."):
+                settings[key.removeprefix(f"{section}.")] = ast.literal_eval(quoted_value)
+    return settings

@@ -14,22 +14,25 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.environment import DESCRIPTION
 
 PREFIX = "chaosblink."
-_OF_THE_ENGINE = {PREFIX + group for group in ("places", "discovery", "chart_rules", "file_checks")}
+_OWN_GROUPS = {PREFIX + group for group in ("places", "discovery", "chart_rules", "file_checks")}
+"""Groups in which chaosblink itself registers entry points, so that a sound installation has them all."""
 
 
 @cache
 def _entry_points() -> list[EntryPoint]:
-    """Read all entry points once. In a run's pod, they include those that came with the platform file.
+    """Read all entry points of our groups, once.
 
-    PlatformError if some of the engine's own are missing, as in an editable installation of an older checkout.
-    Stores and faults would then seem to be unknown, and rules would be left out in silence.
+    PlatformError if some of our own are missing, as in an editable installation of an older checkout. Stores and
+    faults would then seem to be unknown, and rules would be left out in silence.
     """
-    if file := os.environ.get(DESCRIPTION):
-        sys.path.append(str(Path(file).parent))
-    found = [point for package in distributions() for point in package.entry_points if point.group.startswith(PREFIX)]
-    if not {point.group for point in found} >= _OF_THE_ENGINE:
+    # When chaosblink runs in a pod, the user's plug-ins are beside the file that describes their platform.
+    if platform_file := os.environ.get(DESCRIPTION):
+        sys.path.append(str(Path(platform_file).parent))
+    points = [point for package in distributions() for point in package.entry_points if point.group.startswith(PREFIX)]
+    missing_groups = _OWN_GROUPS - {point.group for point in points}
+    if missing_groups:
         raise PlatformError(REINSTALL)
-    return found
+    return points
 
 
 def installed(group: str) -> dict[str, EntryPoint]:
@@ -48,7 +51,8 @@ def load(group: str, name: str) -> Any:
     try:
         return point.load()
     except Exception as error:  # another package's code may raise anything
-        what, why = f"the {group.removesuffix('s')} {name} ({point.value})", f"{type(error).__name__}: {error}"
+        what = f"the {group.removesuffix('s')} {name} ({point.value})"
+        why = f"{type(error).__name__}: {error}"
         raise PlatformError(f"{what} cannot be loaded: {why}; repair or remove it") from None
 
 

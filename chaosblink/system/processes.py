@@ -1,4 +1,8 @@
-"""Identifies processes by pid and start tick, signals them through pidfds, and tells exactly when they end."""
+"""Signals local processes safely, and tells exactly when they end. Faults use it to kill or freeze servers.
+
+A pid alone may have been reused. So a process is identified by its pid and its start tick (its start in clock ticks
+since boot), and is signalled through a pidfd.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,8 @@ from pathlib import Path
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
 """Linux's numbers of two system calls, on x86-64 and arm64 alike."""
 _CLOCK_BOOTTIME = 7
+_STATE, _START_TICK = 0, 19
+"""Indexes into the result of `_stat`."""
 _LIBC = ctypes.PyDLL(None, use_errno=True)
 """Unlike CDLL, it keeps the GIL, so no other thread delays the next signal."""
 
@@ -30,7 +36,9 @@ def started(pid: int) -> int | None:
     Read from /proc, because psutil's creation time moves when the clock is set.
     """
     fields = _stat(pid)
-    return int(fields[19]) if fields and fields[0] not in "ZX" else None
+    if not fields or fields[_STATE] in "ZX":  # zombie or dead
+        return None
+    return int(fields[_START_TICK])
 
 
 def living(pids: Iterable[int]) -> dict[int, int]:
@@ -41,11 +49,11 @@ def living(pids: Iterable[int]) -> dict[int, int]:
 def stopped(pid: int) -> bool:
     """Return whether a process is in state T: stopped by a signal."""
     fields = _stat(pid)
-    return bool(fields) and fields[0] == "T"
+    return bool(fields) and fields[_STATE] == "T"
 
 
 def _stat(pid: int) -> list[str]:
-    # fields from the third on (proc(5)); the second is a name in parentheses that may hold anything
+    """Return the fields of /proc/PID/stat after the process's name, which may contain anything; none if it is gone."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
     except (FileNotFoundError, ProcessLookupError):

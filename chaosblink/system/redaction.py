@@ -1,8 +1,12 @@
 """Keeps secrets out of all text that leaves the program.
 
-A secret is registered where it enters: `remember` takes an account's value, and `learn` finds secrets by their form in
-what the user wrote. The terminal and the writers of files pass our own text through `without_known`. Text that we did
-not write, such as a command or a log, goes through `redacted`, which also removes whatever looks like a secret.
+A secret is registered where it enters: `remember` takes a value that is known to be secret, and `learn` finds secrets
+by their form in what the user wrote, such as their platform file (the YAML that describes their servers).
+
+Two filters remove them. The terminal and the writers of files pass our own text through `without_known`. Text that we
+did not write, such as a command or a log, goes through `redacted`, which also removes whatever looks like a secret.
+
+A weak secret is one that may occur by chance, such as `admin`. Cutting it out of our own text would give it away.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ from chaosblink.system.environment import CALLERS
 
 NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
 """Matches anywhere in the name of a variable that may hold a secret."""
-_NAME = (
+_SECRET_NAME = (
     r"(pass(word|wd|phrase)|secret([_-]?id)?|token|credentials?|session[_-]?id|requirepass|masterauth"
     r"|(api|access|account|private|secret|master|signing|encryption)[_-]?key(_base)?"
     r"|(unseal|recovery)[_ -]?keys?( \d+)?"
@@ -33,31 +37,42 @@ _NAME = (
 _QUOTED = r"""\\"[^\n]*?(?<!\\)\\"|"(\\.|[^"\\\n])*"|b?'(\\.|''|[^'\\\n])*'|\\?["'][^\n]*"""
 """A text in quotes, which are escaped if the log is JSON. Without its closing quote, it ends with the line."""
 _VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
-_IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
+_ASSIGNS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
 """What stands between a name and its value, in a shell, JSON, YAML or Ruby."""
 PATTERNS = (
+    # A private key in PEM, also one that is cut short.
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
+    # The `user:password` of a URL.
     re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]{1,200})(?=@)"),
+    # SQL: PASSWORD 'x', IDENTIFIED BY 'x'.
     re.compile(r"(?i)(?P<name>\b(password|identified by)\s+)(E?'([^'\n]|'')*'|\$\$.*?\$\$)"),
+    # Tokens with a well-known prefix, such as a JWT's `eyJ`.
     re.compile(r"(?<![\w-])(eyJ[\w-]+\.[\w.-]+|(hv[sbr]\.|gh[pousr]_|glpat-|xox[abp]-)[\w-]{20,}|s\.[^\W_]{24}\b)"),
+    # A header within quotes: -H "Authorization: x".
     re.compile(r"""(?i)(?P<name>(?P<quote>["'])(authorization|cookie): ?)(\\.|(?!(?P=quote)).)+"""),
-    re.compile(rf"""(?i)(?P<name>(authorization|cookie){_IS})(?!\[left out]["'])({_QUOTED}|[^\n]+)"""),
+    # Any other such header, unless the pattern above has removed its value.
+    re.compile(rf"""(?i)(?P<name>(authorization|cookie){_ASSIGNS})(?!\[left out]["'])({_QUOTED}|[^\n]+)"""),
+    # Bearer x, Basic x.
     re.compile(r"""(?i)(?<=[=:\s'"])(Bearer|Basic)\s+[^\s'"]+"""),
-    re.compile(rf"(?i)(?P<name>{_NAME}{_IS}){_VALUE}"),
-    re.compile(rf"""(?i)(?P<name>((?<![\w-])--?[\w-]*?{_NAME}|requirepass|masterauth)["',]* +)(?!--){_VALUE}"""),
+    # An assignment: password=x, "token": "x".
+    re.compile(rf"(?i)(?P<name>{_SECRET_NAME}{_ASSIGNS}){_VALUE}"),
+    # An option or a directive: --password x, requirepass x.
+    re.compile(rf"""(?i)(?P<name>((?<![\w-])--?[\w-]*?{_SECRET_NAME}|requirepass|masterauth)["',]* +)(?!--){_VALUE}"""),
+    # The options of particular programs, whose names do not tell: curl -u x, sshpass -p x.
     re.compile(
         r"(?P<name>auth-pass \S+ |sentinel-pass |-cli\b.{0,200}? (-a|(?i:auth)) |curl\b.{0,200}? (-u ?|--user )"
         r"|--user[ =][^\s:]+:(?!\d+\s)|\bsshpass -p ?|\b(mysql|mariadb)\w* (.{0,200}? )?-p(?=\S)| login .{0,200}?-p "
         rf"|\b(operator unseal|(vault|bao) login) (-\S+ )*(?![-$]|\w+=\w)){_VALUE}"
     ),
 )
-"""Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, telling names and options."""
+"""The forms of secrets. The group `name` is the text before the secret, which stays; the rest of a match is removed."""
 _USUAL_WORD = re.compile(
     "postgres(ql)?|patroni|redis|valkey|sentinel|vault|admin|root|default|user|password|secret|token|replicat(or|ion)"
     "|standby|master|primary"
 )
 """Passwords that logs also have as ordinary words. Gaps there would give them away, so only `PATTERNS` remove them."""
 _ORDINARY_WORD = re.compile(r"[A-Za-z]?[a-z]{,15}|[A-Z]{,15}|[a-z]{,3}\d{1,2}|\+?\d+[A-Za-z%]{,3}")
+"""A word that is unlikely to be a secret: `Primary`, `TLS`, `db01`, `30s`."""
 _SOURCE = re.compile(r"(env|file|container|secret):\S+\Z")
 """A platform file's reference to a secret, which is not secret itself."""
 _REFERENCE = re.compile(r"(\w+[ =])?((env|file|container|secret):|\$[{(A-Z]|\{[\w.-]+\}\Z)|/[a-z]*(/|\Z)|-|\[left out")
@@ -66,7 +81,11 @@ _INNER = re.compile(r"(?:^\w+ |^[^:/]*:|=)([^\s;&]+)")
 """The secret within `Bearer X`, `user:X` and `session=X`."""
 _NAMES_A_SECRET = re.compile(r"(?i)((pull|existing)[_-]?secret|--no-password)\W+\Z")
 """Text that is followed by the name of a Kubernetes Secret, or by no value at all."""
-_SECRET_KEY = re.compile(rf"(?i)\.\w*{_NAME}\Z")
+_SECRET_KEY = re.compile(rf"(?i)\.\w*{_SECRET_NAME}\Z")
+"""A dotted key whose last part is named like a secret, as in `.db.password`."""
+_USUAL_KEY = re.compile(r"([a-z]+\d{,2}(\b|_)|[\d.*@-])+")
+"""A key that is made of lower-case words and numbers, such as `back_within` or `db-1`."""
+_WORDS_OR_NUMBER = re.compile(r"[A-Za-z][a-z _-]{,14}|[\d.]+")
 _NAMING_KEY = re.compile(r"\.(keys|account|processes|machines|containers)\.|(\.s|[a-z]S)ecret\Z")
 """Settings whose value is the name of a Secret, of its key or of a server."""
 COMMANDS = ("start", "stop", "hand_over", "after_start", "failover", "ready")
@@ -75,9 +94,9 @@ SECRET_ARGUMENT = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[
 """Matches a command-line argument that may hold a secret: a setting with a telling name, or a URL with a user."""
 LEFT_OUT = "[left out]"
 SHORTEST = 6
-"""Minimum length in characters; shorter values would match by chance."""
+"""A secret with fewer characters is weak."""
 SHORTEST_WRITING = 16
-"""Minimum length in bytes; shorter secrets would match by chance."""
+"""The shortest form that `ways_to_write` returns, in bytes. Shorter ones would match by chance."""
 
 _known: set[str] = set()
 """Every registered secret. A weak one (`_is_weak`) is removed only from text that we did not write."""
@@ -100,7 +119,10 @@ def ways_to_write(secret: bytes) -> set[bytes]:
 def _base64_inside(secret: bytes, shift: int) -> bytes:
     """Return the secret's base64 after `shift` other bytes, without characters that depend on neighbouring bytes."""
     text = base64.b64encode(b"\0" * shift + secret)
-    return text[(0, 2, 3)[shift] : len(text) - (0, 3, 2)[(len(secret) + shift) % 3]]
+    # Base64 turns 3 bytes into 4 characters, so the characters at both ends may mix in bits of other bytes.
+    mixed_at_start = (0, 2, 3)[shift]
+    mixed_or_padding_at_end = (0, 3, 2)[(len(secret) + shift) % 3]
+    return text[mixed_at_start : len(text) - mixed_or_padding_at_end]
 
 
 def remember(secret: str) -> None:
@@ -113,24 +135,36 @@ def remember(secret: str) -> None:
 
 def learn(text: str) -> None:
     """Remember the secrets that a text of the user shows by their form. A weak one is removed only in that form."""
-    for match in (match for pattern in PATTERNS for match in pattern.finditer(text)):
-        name = match.groupdict().get("name", "")
-        value = _unquoted(written := match[0].removeprefix(name))
-        if not value or _REFERENCE.match(value) or _NAMES_A_SECRET.search(text, 0, match.start() + len(name)):
-            continue
-        if text.endswith("://", 0, match.start()):
-            _replacements[f"://{value}@"] = f"://{LEFT_OUT}@"
-            value = value.partition(":")[2]  # a user's name is no secret elsewhere
-        elif name:
-            _replacements[match[0]] = name + written.replace(value, LEFT_OUT)
-        for part in {value, *_INNER.findall(value), re.split("[&;]", value)[0]}:
-            if not _is_weak(part.rpartition(" ")[2]):
-                remember(part)
-                remember(urllib.parse.unquote(part))
+    for pattern in PATTERNS:
+        for match in pattern.finditer(text):
+            _learn_match(text, match)
+
+
+def _learn_match(text: str, match: re.Match[str]) -> None:
+    name = match.groupdict().get("name", "")  # such as `password=`
+    written = match[0].removeprefix(name)
+    value = _unquoted(written)
+    value_starts = match.start() + len(name)
+    if not value or _REFERENCE.match(value) or _NAMES_A_SECRET.search(text, 0, value_starts):
+        return
+    # First register the value with its context, which is safe to remove even if the secret is weak.
+    is_account_of_url = text.endswith("://", 0, match.start())
+    if is_account_of_url:
+        _replacements[f"://{value}@"] = f"://{LEFT_OUT}@"
+        value = value.partition(":")[2]  # a user's name is no secret elsewhere
+    elif name:
+        _replacements[match[0]] = name + written.replace(value, LEFT_OUT)
+    # Then register each part of it that may appear alone.
+    before_next_parameter = re.split("[&;]", value)[0]
+    for part in {value, *_INNER.findall(value), before_next_parameter}:
+        last_word = part.rpartition(" ")[2]
+        if not _is_weak(last_word):
+            remember(part)
+            remember(urllib.parse.unquote(part))
 
 
 def learn_values(values: Any, key: str = "") -> None:
-    """Learn from every text in the content of a file."""
+    """Learn from every text in the parsed content of a file. `key` is the dotted key of `values` within it."""
     if isinstance(values, dict | list):
         for name, inner in values.items() if isinstance(values, dict) else enumerate(values):
             learn_values(inner, f"{key}.{name}")
@@ -146,7 +180,7 @@ def learn_from_caller(arguments: Iterable[str]) -> None:
     for text in (*words, shlex.join(words)):
         learn(text)
     for name, value in CALLERS.items():
-        if re.search(rf"(?i){_NAME}\Z", name) and not _is_weak(value) and not _REFERENCE.match(value):
+        if re.search(rf"(?i){_SECRET_NAME}\Z", name) and not _is_weak(value) and not _REFERENCE.match(value):
             remember(value)
 
 
@@ -157,7 +191,8 @@ def keep_names(names: Iterable[str]) -> None:
 
 def without_known(text: str) -> str:
     """Remove the registered secrets from our own text, which may be JSON, HTML or XML and stays valid."""
-    for form in sorted((each for each in list(_replacements) if each in text), key=len, reverse=True):
+    present = [form for form in list(_replacements) if form in text]  # a copy, because other threads may add to it
+    for form in sorted(present, key=len, reverse=True):  # one secret may contain another
         if not any(form in name for name in list(_protected_names)):
             text = text.replace(form, _replacements[form])
     return text
@@ -167,9 +202,10 @@ def redacted(text: str, known: Iterable[str] = ()) -> str:
     """Remove the `known` secrets, the registered ones, the environment's and all that looks like a secret."""
     if not text:
         return text
-    secrets = [*known, *_known, *_of_environment()]
+    secrets = [*known, *_known, *_secrets_in_environment()]
     text = text.encode(errors="replace").decode()
-    for form in sorted({form for each in secrets if each.strip() for form in _forms(each)}, key=len, reverse=True):
+    forms = {form for secret in secrets if secret.strip() for form in _forms(secret)}
+    for form in sorted(forms, key=len, reverse=True):
         if form in text and not _USUAL_WORD.fullmatch(form):
             text = re.sub(_pattern_of(form), LEFT_OUT, text)
     return _without_patterns(text)
@@ -185,13 +221,18 @@ def redacted_values(values: Any, key: str = "") -> Any:
         return values
     if _is_secret_key(key, values):
         return LEFT_OUT
-    return redacted(values) if key.rpartition(".")[2] in COMMANDS else _without_patterns(without_known(values))
+    is_command = key.rpartition(".")[2] in COMMANDS
+    return redacted(values) if is_command else _without_patterns(without_known(values))
 
 
 def may_be_same(one: str, other: str) -> bool:
     """Return whether two texts differ only where one of them has a secret left out."""
-    patterns = (".+".join(map(re.escape, each.split(LEFT_OUT))) for each in (one, other))
-    return any(re.fullmatch(pattern, text, re.DOTALL) for pattern, text in zip(patterns, (other, one), strict=True))
+
+    def stands_for(with_gaps: str, text: str) -> bool:
+        pattern = ".+".join(re.escape(part) for part in with_gaps.split(LEFT_OUT))
+        return bool(re.fullmatch(pattern, text, re.DOTALL))
+
+    return stands_for(one, other) or stands_for(other, one)
 
 
 def is_ordinary(text: str) -> bool:
@@ -205,8 +246,9 @@ def without_unusual(message: str, content: Any) -> str:
 
     A secret in the wrong place has no form by which it could be recognised.
     """
-    words = {word for text in _unusual(content) for word in (text, *re.split(r"[\s,]+", text)) if len(word) >= SHORTEST}
-    for word in sorted((each for each in words if not is_ordinary(each)), key=len, reverse=True):
+    quotable = {word for text in _unusual(content) for word in (text, *re.split(r"[\s,]+", text))}
+    suspicious = [word for word in quotable if len(word) >= SHORTEST and not is_ordinary(word)]
+    for word in sorted(suspicious, key=len, reverse=True):
         for form in (word, repr(word)[1:-1], word.lower()):
             message = message.replace(form, LEFT_OUT)
     return message
@@ -215,7 +257,7 @@ def without_unusual(message: str, content: Any) -> str:
 def _unusual(content: Any) -> Iterator[str]:
     """Yield every value that is no source of a secret, and every key that is no usual name."""
     if isinstance(content, dict):
-        yield from (key for key in map(str, content) if not re.fullmatch(r"([a-z]+\d{,2}(\b|_)|[\d.*@-])+", key))
+        yield from (key for key in map(str, content) if not _USUAL_KEY.fullmatch(key))
     if isinstance(content, dict | list):
         for inner in content.values() if isinstance(content, dict) else content:
             yield from _unusual(inner)
@@ -225,7 +267,7 @@ def _unusual(content: Any) -> Iterator[str]:
 
 def _is_weak(secret: str) -> bool:
     """Return whether a secret may well occur in our own text by chance."""
-    return len(secret) < SHORTEST or bool(re.fullmatch(r"[A-Za-z][a-z _-]{,14}|[\d.]+", secret))
+    return len(secret) < SHORTEST or bool(_WORDS_OR_NUMBER.fullmatch(secret))
 
 
 def _is_secret_key(key: str, value: str) -> bool:
@@ -267,7 +309,7 @@ def _forms(secret: str) -> frozenset[str]:
     return frozenset((secret, *in_url, *in_json, *in_html, in_shell, *encoded))
 
 
-def _of_environment() -> Iterator[str]:
+def _secrets_in_environment() -> Iterator[str]:
     for name, value in (*CALLERS.items(), *os.environ.items()):
         if len(value) >= SHORTEST and re.search(NAMED, name, re.IGNORECASE):
             yield value

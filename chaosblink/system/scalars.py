@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 import re
+from contextlib import suppress
 from typing import Any
 
 import durationpy
@@ -30,7 +31,10 @@ PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]+)?|\.[0-9]+)\s*([a-z]+)\s*")
 
 
 class Written(str):
-    """A value without quotes, such as `no` or `1.10`: this text where text is wanted, and `meaning` elsewhere."""
+    """A YAML value without quotes, such as `no` or `1.10`, of which we do not yet know whether it is meant as text.
+
+    As a string, it is the text that the user wrote. `meaning` is what YAML makes of it: False, or the number 1.1.
+    """
 
     meaning: Any
     line: int
@@ -44,7 +48,7 @@ class Written(str):
 
 
 def meant(node: Any) -> Any:
-    """Return a tree of values in which every `Written` is its switch or number."""
+    """Return a tree of values in which every `Written` is replaced by its `meaning`."""
     if isinstance(node, dict):
         return {key: meant(inner) for key, inner in node.items()}
     if isinstance(node, list):
@@ -82,33 +86,39 @@ def number(value: Any) -> int | float:
 def whole(value: Any) -> int:
     """Return a whole number; ValueError for anything else, also for 8.000, which may mean 8000."""
     try:
-        found = number(value)
+        parsed = number(value)
     except ValueError:
-        found = math.nan
-    if not float(found).is_integer() or re.search(r"\.[0-9]{3}$", str(value)):
+        raise ValueError("a whole number") from None
+    may_have_thousands_separator = re.search(r"\.[0-9]{3}$", str(value))
+    if not float(parsed).is_integer() or may_have_thousands_separator:
         raise ValueError("a whole number")
-    return int(found)
+    return int(parsed)
 
 
 def duration(value: Any, unit: str = "s") -> int | float:
     """Return 30, 90s, 2 min or 1m30s in `unit`, which is also that of a bare number; ValueError for anything else."""
     text = str(value).strip()
-    try:
+    with suppress(ValueError):
         return number(text)
-    except ValueError:
-        unsigned = text.removeprefix("-") if text.startswith("-") else text.removeprefix("+")
-    parts = PART.findall(lower := unsigned.lower())
-    if not parts or PART.sub("", lower) or any(name not in UNITS for _, name in parts):
-        raise ValueError(f"a duration, as in {'100, 250ms or 1.5s' if unit == 'ms' else '30, 90s, 2m or 1m30s'}")
-    length = durationpy.from_str("".join(f"{float(amount):f}{UNITS[name]}" for amount, name in parts))
-    found: float = length / durationpy.from_str(f"1{unit}") * (-1 if text.startswith("-") else 1)
-    return int(found) if found.is_integer() else found
+    is_negative = text.startswith("-")
+    unsigned = text.removeprefix("-" if is_negative else "+").lower()
+    parts = PART.findall(unsigned)
+    has_other_text = PART.sub("", unsigned)
+    if not parts or has_other_text or any(name not in UNITS for _, name in parts):
+        examples = "100, 250ms or 1.5s" if unit == "ms" else "30, 90s, 2m or 1m30s"
+        raise ValueError(f"a duration, as in {examples}")
+    in_go_notation = "".join(f"{float(amount):f}{UNITS[name]}" for amount, name in parts)
+    length: float = durationpy.from_str(in_go_notation) / durationpy.from_str(f"1{unit}")
+    if is_negative:
+        length = -length
+    return int(length) if length.is_integer() else length
 
 
 def whole_duration(value: Any, unit: str = "s") -> int:
     """Return a duration that is a whole number of `unit`; ValueError for anything else."""
-    found = duration(value, unit)
+    length = duration(value, unit)
+    is_bare_number = NUMBER.fullmatch(str(value).strip())
     try:
-        return whole(value if NUMBER.fullmatch(str(value).strip()) else found)
+        return whole(value if is_bare_number else length)  # `whole` needs the user's own text to refuse 8.000
     except ValueError:
         raise ValueError(f"whole {'milliseconds' if unit == 'ms' else 'seconds'}") from None

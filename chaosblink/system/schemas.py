@@ -20,22 +20,25 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
     """Yield what is wrong with the content, as in `edge.replicaCount="three": it takes a whole number from 1 to 9`.
 
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
-    missing. A refused value is quoted only if it is ordinary, because it may be a secret in the wrong place.
+    missing. A refused value is quoted only if it is plain words, because it may be a misplaced secret.
     """
     for error in _validator()(schema).iter_errors(content):
-        place = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
+        dotted_key = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         written = json.dumps(error.instance, ensure_ascii=False, default=str)
         message = " ".join(error.message.split())
-        if not is_ordinary(written) or redacted_values(error.instance, f".{place}") != error.instance:
-            written, message = LEFT_OUT, " ".join(error.message.replace(repr(error.instance), "it").split())
+        may_be_secret = not is_ordinary(written) or redacted_values(error.instance, f".{dotted_key}") != error.instance
+        if may_be_secret:
+            written = LEFT_OUT
+            message = " ".join(error.message.replace(repr(error.instance), "it").split())
         if error.validator == "additionalProperties":
-            yield f"there is no {place}{did_you_mean(place, list(keys(schema, schema)))}"
+            yield f"there is no {dotted_key}{did_you_mean(dotted_key, list(keys(schema, schema)))}"
         elif error.validator == "required":
             if not partial:
-                yield f"{place}: {error.message}" if place else error.message
-        elif place:
+                yield f"{dotted_key}: {error.message}" if dotted_key else error.message
+        elif dotted_key:
             expected = error.schema.get("description")
-            yield f"{place}={written}: {f'it takes {expected}' if expected else message}"
+            hint = f"it takes {expected}" if expected else message
+            yield f"{dotted_key}={written}: {hint}"
         else:
             yield message
 
@@ -52,7 +55,7 @@ def _validator() -> Any:
 
 
 def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
-    """Yield every dotted key that a part of a schema names."""
+    """Yield every dotted key that `node`, a part of `schema`, names. Each gets the prefix `before`."""
     for name, inner in _resolved(node, schema).get("properties", {}).items():
         yield f"{before}{name}"
         yield from keys(inner, schema, f"{before}{name}.")
@@ -74,19 +77,25 @@ def did_you_mean(key: str, known: Collection[str]) -> str:
     It suggests a similar name with the same parent, or else the same name under another parent.
     """
     parent, _, name = key.rpartition(".")
-    siblings = {each.rpartition(".")[2].lower(): each for each in known if each.rpartition(".")[0] == parent}
-    near = [siblings[each] for each in get_close_matches(name.lower(), siblings, 1, NEAR)]
-    alike = [each for each in known if each.lower().endswith(f".{name.lower()}")]
-    suggestions = near or get_close_matches(key, alike, 1, 0)
-    return f", did you mean {suggestions[0]}?" if suggestions else ""
+    siblings = {other.rpartition(".")[2].lower(): other for other in known if other.rpartition(".")[0] == parent}
+    if similar := get_close_matches(name.lower(), siblings, n=1, cutoff=NEAR):
+        return f", did you mean {siblings[similar[0]]}?"
+    namesakes = [other for other in known if other.lower().endswith(f".{name.lower()}")]
+    if nearest := get_close_matches(key, namesakes, n=1, cutoff=0):
+        return f", did you mean {nearest[0]}?"
+    return ""
 
 
 def _resolved(node: Schema, schema: Schema) -> Schema:
+    """Return the definition to which a node refers with `$ref`, or else the node itself."""
     return dict(schema["definitions"][node["$ref"].rpartition("/")[2]]) if "$ref" in node else node
 
 
 def _check_other_keys(validator: Any, allowed: Any, content: Any, node: Schema) -> Iterator[Any]:
-    """Refuse names that the schema does not know; where it allows other names, refuse only misspelt ones."""
+    """Check the keys that a schema does not name, in place of jsonschema's own `additionalProperties`.
+
+    Unlike that, it reports each key by itself, and refuses a misspelt one even where other keys are `allowed`.
+    """
     from jsonschema import ValidationError
 
     known = node.get("properties", {})
@@ -100,8 +109,9 @@ def _check_other_keys(validator: Any, allowed: Any, content: Any, node: Schema) 
 
 
 def _misspelt(name: str, known: Schema) -> bool:
-    """Whether a name resembles a known one, or has a prefix (`PG_`) whose names are all known."""
-    prefixes = {each.lower().partition("_")[0] for each in known if "_" in each}
-    return name.lower().partition("_")[0] in prefixes or bool(
-        get_close_matches(name.lower(), [each.lower() for each in known], 1, NEAR)
-    )
+    """Return whether an unknown name resembles a known one, or shares a prefix such as `PG_` with one."""
+    known_names = [key.lower() for key in known]
+    known_prefixes = {key.partition("_")[0] for key in known_names if "_" in key}
+    if name.lower().partition("_")[0] in known_prefixes:
+        return True
+    return bool(get_close_matches(name.lower(), known_names, n=1, cutoff=NEAR))

@@ -15,8 +15,10 @@ def state_root() -> Path:
         return Path(chosen).absolute()
     if os.geteuid() == 0:
         return ROOTS_STATE
-    named = Path(os.environ.get("XDG_STATE_HOME", ""))
-    return (named if named.is_absolute() else Path.home().absolute() / ".local" / "state") / "chaosblink"
+    state_home = Path(os.environ.get("XDG_STATE_HOME", ""))
+    if not state_home.is_absolute():  # unset, or invalid by the XDG specification
+        state_home = Path.home().absolute() / ".local" / "state"
+    return state_home / "chaosblink"
 
 
 def write_private(path: Path, content: bytes) -> None:

@@ -21,11 +21,13 @@ _CHECKOUT = Path(__file__).resolve().parents[2]
 def current(platform_file: Path | None = None) -> str:
     """Return the stated version, or the commit around the platform file or the current folder; empty without any.
 
-    Our own checkout says nothing about the servers in a platform file.
+    A platform file describes the user's own servers. A commit of chaosblink's checkout says nothing about those, so it
+    is then skipped.
     """
     if VARIABLE in os.environ:
         return checked(os.environ[VARIABLE])
-    for folder in (platform_file.parent, Path()) if platform_file else (Path(),):
+    folders = [platform_file.parent, Path()] if platform_file else [Path()]
+    for folder in folders:
         try:
             root, _, head = ask_git(folder, "rev-parse", "--show-toplevel", "HEAD").rpartition("\n")
             changes = ask_git(folder, "status", "--porcelain", "--untracked-files=no")

@@ -24,7 +24,7 @@ VERBOSE = "CHAOSBLINK_VERBOSE"
 
 
 def is_verbose() -> bool:
-    """Return whether the user has asked for every step and every promise."""
+    """Return whether the user has asked for detailed output."""
     return os.environ.get(VERBOSE) == "1"
 
 
@@ -42,7 +42,8 @@ def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[st
         grid.add_row(*(Text.from_ansi(cell) for cell in row))
     for number in right:
         grid.columns[number].justify = "right"
-    console = Console(file=(out := io.StringIO()), width=sys.maxsize, color_system="standard")
+    out = io.StringIO()
+    console = Console(file=out, width=sys.maxsize, color_system="standard")
     console.print(grid)
     return [line.rstrip() for line in out.getvalue().splitlines()] if grid.rows else []
 
@@ -64,7 +65,8 @@ def hide_secrets() -> None:
     The filter is on the streams' buffers, because click wraps a buffer anew if its stream is not UTF-8.
     """
     for stream in (sys.stdout, sys.stderr):
-        if (buffer := getattr(stream, "buffer", None)) and not isinstance(buffer.write, partial):
+        buffer = getattr(stream, "buffer", None)
+        if buffer and not isinstance(buffer.write, partial):  # a `partial` is our filter, from an earlier call
             buffer.write = partial(_write_without_secrets, buffer.write)
 
 
@@ -77,6 +79,7 @@ def _write_without_secrets(write: Callable[[bytes], int], data: bytes) -> int:
 
 
 def _spelled(error: UnicodeError) -> tuple[str, int]:
+    """Handle an encoding error: return replacements for the characters that failed, and where to go on."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
     return "".join(SPELLED.get(sign, "?") for sign in error.object[error.start : error.end]), error.end

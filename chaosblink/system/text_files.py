@@ -65,13 +65,13 @@ REMEDIES = {
 
 def write_text(path: Path, text: str) -> None:
     """Write a whole file without secrets, or leave the old one as it is; FileError with the cause and next step."""
-    part = path.with_name(f".{os.getpid()}.part")
+    temporary = path.with_name(f".{os.getpid()}.part")
     try:
-        part.write_text(without_known(text), encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
-        part.replace(path)
+        temporary.write_text(without_known(text), encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
+        temporary.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):
-            part.unlink()
+            temporary.unlink()
         raise unwritten(path, error) from None
 
 
@@ -83,7 +83,9 @@ def unwritten(path: Path | str, error: OSError) -> FileError:
 
 def check_names(*paths: Path | str) -> None:
     """Raise FileError for a path that this process spells differently from its children, which all use UTF-8."""
-    for path in paths if sys.getfilesystemencoding() != "utf-8" else ():
+    if sys.getfilesystemencoding() == "utf-8":
+        return
+    for path in paths:
         if not str(path).isascii():
             raise FileError(f"{path} has a letter outside ASCII, which needs a UTF-8 locale: set LC_ALL=C.UTF-8")
 

@@ -27,7 +27,7 @@ def commit() -> str:
         changes = ask_git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no")
     except (OSError, subprocess.CalledProcessError):
         return UNKNOWN
-    changed = [line.split(maxsplit=1)[1] for line in changes.split("\0")[:-1]]
+    changed = [entry.split(maxsplit=1)[1] for entry in changes.split("\0")[:-1]]  # each is `STATUS PATH`
     return f"{head} with uncommitted changes {digest_of_files(changed)}" if changed else head
 
 

@@ -25,7 +25,7 @@ _DEEPEST = 100
 """How many lists and mappings may be inside each other, with those that aliases stand for."""
 _FASTEST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """libyaml's loader if available, which is ten times as fast as PyYAML's own."""
-_SPECIAL = "YAML takes a text that begins with !, & or * for a tag, an anchor or an alias; put text in quotes"
+_NEEDS_QUOTES = "YAML takes a text that begins with !, & or * for a tag, an anchor or an alias; put text in quotes"
 
 
 class _TooLargeError(yaml.MarkedYAMLError):
@@ -59,8 +59,8 @@ def load_all(text: str | bytes) -> Iterator[Any]:
 def read_yaml(path: Path, written: bool = False) -> Any:
     """Return what a YAML file holds (None for an empty one); FileError for one that is broken or has a key twice.
 
-    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, every value that YAML does not take for text is a
-    `Written`, whose meaning is that of YAML 1.1 as the Chaos Toolkit reads it; the caller decides which is wanted.
+    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, each number, switch, date or null becomes a `Written`
+    instead: its original text, with its YAML 1.1 value attached. The caller then decides which of the two is meant.
     """
     return parsed(read_text(path), path, written)
 
@@ -78,6 +78,7 @@ def parsed(text: str, path: Path, written: bool = False) -> Any:
 
 
 def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
+    """Return the cause of an error in plain words, with hints for the usual mistakes that YAML's messages hide."""
     if isinstance(error, _TooLargeError):
         return str(error.problem)
     lines = text.split("\n")[:line]
@@ -85,8 +86,10 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
         return "it begins with a tab, and YAML wants spaces"
     if any(re.search(r"(^|[:-])\s*\u00a0", each) for each in lines):
         return "this line or one above has a no-break space (copied from a web page?); YAML needs a plain one"
-    if re.search("tag|alias|anchor", message := " ".join(filter(None, (error.context, error.problem)))):
-        return _SPECIAL if "'" in message else message  # it quotes the text, which may be a password
+    message = " ".join(filter(None, (error.context, error.problem)))
+    # The message about a tag, an alias or an anchor may quote it, and it may really be a password such as `!abc`.
+    if re.search("tag|alias|anchor", message) and "'" in message:
+        return _NEEDS_QUOTES
     return message
 
 
@@ -97,6 +100,7 @@ class _Size:
     values: int = 1
     levels: int = 0
     complete: bool = True
+    """False for a list or a mapping whose end has not been read yet."""
 
 
 def _check_size(text: str | bytes) -> None:
@@ -104,10 +108,11 @@ def _check_size(text: str | bytes) -> None:
 
     This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
     """
-    anchors: dict[str | None, _Size] = {}
-    open_nodes, repeated = [_Size()], 0
+    anchors: dict[str | None, _Size] = {}  # nodes without an anchor land under None, where no alias looks
+    open_nodes = [_Size()]  # a root, and the lists and mappings around the current event
+    repeated = 0
     for event in yaml.parse(text, Loader=_FASTEST):
-        size = _Size(0)
+        size = _Size(values=0)  # of the node that this event completes, if any
         if isinstance(event, yaml.CollectionStartEvent):
             anchors[event.anchor] = _Size(levels=1, complete=False)
             open_nodes.append(anchors[event.anchor])
@@ -115,14 +120,15 @@ def _check_size(text: str | bytes) -> None:
             size = open_nodes.pop()
             size.complete = True
         elif isinstance(event, yaml.ScalarEvent):
-            size = anchors[event.anchor] = _Size(1 + len(event.value) // 100)
+            size = anchors[event.anchor] = _Size(values=1 + len(event.value) // 100)
         elif isinstance(event, yaml.AliasEvent):
             size = anchors.get(event.anchor, size)  # the loader reports an unknown one
             repeated += size.values
         if problem := _exceeded(size, len(open_nodes) - 1, repeated):
             raise _TooLargeError(problem=problem, problem_mark=cast("yaml.Mark", event.start_mark))
-        open_nodes[-1].values += size.values
-        open_nodes[-1].levels = max(open_nodes[-1].levels, size.levels + 1)
+        parent = open_nodes[-1]
+        parent.values += size.values
+        parent.levels = max(parent.levels, size.levels + 1)
 
 
 def _exceeded(size: _Size, depth: int, repeated: int) -> str:
@@ -178,6 +184,7 @@ class _AsWritten(_EachKeyOnce):
 
 
 def _check_keys(node: yaml.Node, checked: set[int]) -> None:
+    """Raise for a duplicate key below a node. `checked` has the visited nodes, which aliases may lead to again."""
     if id(node) in checked:
         return
     checked.add(id(node))
@@ -203,11 +210,13 @@ for _tag in ("timestamp", "value", "binary"):
 
 def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
     """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
-    documents, line = [], 1
+    documents = []
+    line = 1  # where the current document starts, for errors without a position
     try:
         loader = _Lenient(text)
         while loader.check_node():
-            line = (node := loader.get_node()).start_mark.line + 1
+            node = loader.get_node()
+            line = node.start_mark.line + 1
             documents.append((node, loader.construct_document(node)))
     except (_TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
         line = error.problem_mark.line + 1 if error.problem_mark else line

@@ -105,7 +105,7 @@ def test_the_observer_asks_a_moved_instance_at_its_new_address(tmp_path: Path) -
         running = asyncio.create_task(watches.run())
         async with asyncio.timeout(60):
             await _until_said(recorder, tmp_path, "zitadel-a", "")
-            watches.turn([_at("zitadel-b", "127.0.0.1", port)])
+            watches.update([_at("zitadel-b", "127.0.0.1", port)])
             await _until_said(recorder, tmp_path, "zitadel-b", "active")
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
