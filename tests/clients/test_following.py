@@ -40,6 +40,9 @@ class Moving:
             raise PlatformError("the API is away")
         return self.now
 
+    def extras(self) -> None:
+        """Add nothing to a round, as a `Target` does by default."""
+
 
 def test_the_address_book_is_rewritten_when_a_pod_moves(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(specs, "LOOK_EVERY_S", 0.02)
