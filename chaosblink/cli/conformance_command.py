@@ -1,7 +1,7 @@
 """`chaosblink conformance`: checks the settings of servers or charts against rules, without a fault or a write.
 
 The user names running servers with platform files or addresses, or else a Helm chart or manifests. Each cluster of
-servers gets a `Readiness`: the results of its rules, which say whether it is ready to fail over.
+servers gets a `ConformanceReport`: the results of its rules, which say whether it is ready to fail over.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from chaosblink.system.state import unwritable
 
 if TYPE_CHECKING:
     from chaosblink.platforms.file.platform_file import Parts
-    from chaosblink.report.readiness import Readiness
+    from chaosblink.report.readiness import ConformanceReport
 
 FROM = "Find the servers from one URL, or env:VARIABLE with one"
 
@@ -151,7 +151,7 @@ def _reports(reads_files: bool) -> Path:
     return usual
 
 
-def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> Readiness:
+def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> ConformanceReport:
     from chaosblink.conformance.charts import reading
 
     if bool(chart) == bool(manifests):
@@ -166,14 +166,14 @@ def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None
     return reading.read_manifests(str(manifests), given["namespace"] or "", off)
 
 
-def read_clusters(name: str, source: Path | str) -> Iterator[Readiness]:
+def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
     """Yield the readiness of each cluster in a file or behind an address. One that cannot be read has an `error`."""
     from chaosblink.discovery import from_address
-    from chaosblink.report.readiness import Readiness
+    from chaosblink.report.readiness import ConformanceReport
 
     shown = str(source) if isinstance(source, Path) else from_address.shown(source)
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
-    blank = Readiness([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
+    blank = ConformanceReport([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
     try:
         if isinstance(source, Path):
             yield _checked(name, source, _with_rules(source), {}, blank)
@@ -191,7 +191,9 @@ def read_clusters(name: str, source: Path | str) -> Iterator[Readiness]:
         yield replace(blank, error=str(error))
 
 
-def _checked(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], blank: Readiness) -> Readiness:
+def _checked(
+    name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], blank: ConformanceReport
+) -> ConformanceReport:
     """Open the servers for reading, and fill a `blank` result in with their rules. `variables` hold their accounts."""
     from chaosblink.components import passwords
     from chaosblink.conformance.live import apply_rules

@@ -1,6 +1,6 @@
 """Holds a signed run against what the options of `chaosblink verify` require of it.
 
-A signature's `Scope` says what the run tested: which version, experiments, rounds, load, chart and images. Each
+A signature's `SignedScope` says what the run tested: which version, experiments, rounds, load, chart and images. Each
 shortfall is one line that begins with a phrase in capitals.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from chaosblink.instances import PlatformError
-from chaosblink.signoff.signature import Scope
+from chaosblink.signoff.signature import SignedScope
 from chaosblink.system.subject import matches
 
 _IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
@@ -41,7 +41,7 @@ class Requirements:
         if bad := [each for each in self.images if not _IMAGE.fullmatch(each)]:
             raise PlatformError(f"--image {bad[0]!a} has no digest: write NAME@sha256:..., or only sha256:...")
 
-    def shortfalls(self, scope: Scope) -> Iterator[str]:
+    def shortfalls(self, scope: SignedScope) -> Iterator[str]:
         """Yield a line for each requirement that the signed run does not meet."""
         if self.subject and not matches(scope.subject, self.subject.strip()):
             yield f"OTHER SUBJECT: {self.subject} is required, but the signature names {scope.subject or 'none'}"
@@ -56,7 +56,7 @@ class Requirements:
         yield from (f"OTHER IMAGES: {image} did not run" for image in self.images if not _ran(scope, image))
 
 
-def _too_few_rounds(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+def _too_few_rounds(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
     """Yield a line for each expected experiment that has fewer rounds. If none is expected, all count."""
     if not scope.rounds:
         yield "TOO FEW ROUNDS: the signature names none"
@@ -65,7 +65,7 @@ def _too_few_rounds(scope: Scope, expected: tuple[str, ...], least: int) -> Iter
             yield f"TOO FEW ROUNDS: {name} has {count} of {least}"
 
 
-def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+def _too_light(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
     """Yield a line for each experiment that had a round with fewer requests a second."""
     if not scope.loads:
         yield "TOO LITTLE LOAD: the signature names none"
@@ -76,7 +76,7 @@ def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[
             yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
 
 
-def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[str]:
+def _other_chart(scope: SignedScope, source: str, files: tuple[str, ...]) -> Iterable[str]:
     """Return a line for each difference between the chart at hand and the one that was tested."""
     from chaosblink.conformance.charts import identity
     from chaosblink.conformance.charts.renderer import Chart
@@ -88,7 +88,7 @@ def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[
     return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
 
 
-def _ran(scope: Scope, image: str) -> bool:
+def _ran(scope: SignedScope, image: str) -> bool:
     """Return whether an image with this digest ran, under this name if it has one. The tag may be left out."""
     wanted, _, digest = image.rpartition("@")
     fitting = [name for name in scope.images if wanted in ("", name.partition("@")[0], _TAG.sub("", name))]

@@ -10,7 +10,7 @@ from pathlib import Path
 from textwrap import shorten
 
 from chaosblink.signoff.files import HARMLESS, IGNORED, LINE_ENDS, REMOVED, FileChange
-from chaosblink.signoff.signature import Decision, Scope
+from chaosblink.signoff.signature import Decision, SignedScope
 from chaosblink.system.terminal import is_verbose
 
 LISTED = 3
@@ -53,7 +53,7 @@ def waivers(decision: Decision, most: int = LISTED) -> list[str]:
     return few(lines, "waivers", most)
 
 
-def scope_lines(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
+def scope_lines(scope: SignedScope | None, briefly: bool = False) -> Iterator[str]:
     """Yield what the decision rests on, and what was not run or not timed; `briefly` leaves at most two lines."""
     if not scope:
         yield "  not run: this signature of an earlier release has no list; see the report"

@@ -16,7 +16,7 @@ from chaosblink.recording.files import FIGURES
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import HARMLESS, FileChange
-from chaosblink.signoff.signature import Decision, Scope
+from chaosblink.signoff.signature import Decision, SignedScope
 from chaosblink.signoff.signers import Signers
 
 
@@ -25,7 +25,7 @@ class SignedFolder:
     """A folder whose signature is valid, although its files may have changed since."""
 
     decision: Decision
-    scope: Scope | None
+    scope: SignedScope | None
     """What the decision rests on; None if the signature does not say."""
     changes: list[FileChange]
     absent: int
@@ -43,7 +43,7 @@ class SignedFolder:
             objections.append("REJECTED by its signer")
         if any(waiver.expired for waiver in self.decision.waivers):
             objections.append("EXPIRED: a waiver has ended")
-        return [*objections, *requirements.shortfalls(self.scope or Scope([], {}, {}))]
+        return [*objections, *requirements.shortfalls(self.scope or SignedScope([], {}, {}))]
 
     def lines(self, objections: list[str]) -> Iterator[str]:
         """Yield the objections, the changed files and the decision, for the terminal."""

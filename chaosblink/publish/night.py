@@ -26,7 +26,7 @@ from chaosblink.recording.recorded_run import check_folder
 from chaosblink.recording.verdicts import FAIL, PASS, Verdict
 from chaosblink.report.page import rendered
 from chaosblink.signoff.files import digest
-from chaosblink.signoff.signature import Decision, Scope
+from chaosblink.signoff.signature import Decision, SignedScope
 from chaosblink.system import text_files
 
 _PLACE = "<!-- decision -->"
@@ -138,13 +138,13 @@ def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[De
     return decision, verdicts or [Verdict.without_figures(name, _STEPS_PASS, "", PASS, "")]
 
 
-def _joined(scopes: list[Scope]) -> Scope:
+def _joined(scopes: list[SignedScope]) -> SignedScope:
     """Return one scope. An experiment that is in several parts keeps the rounds and load of its longest."""
-    joined = asdict(Scope([], {}, {}))
+    joined = asdict(SignedScope([], {}, {}))
     for scope in sorted(scopes, key=lambda each: max(each.rounds.values(), default=0), reverse=True):
         for name, value in asdict(scope).items():
             joined[name] = _merged(joined[name], value)
-    return msgspec.convert(joined, Scope)
+    return msgspec.convert(joined, SignedScope)
 
 
 def _merged(first: Any, second: Any) -> Any:

@@ -29,7 +29,7 @@ from chaosblink.report import outcome_words
 from chaosblink.report.conditions import pairs, tested
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SPECIAL, digest, digests, digests_with_lf, is_litter
-from chaosblink.signoff.signature import Decision, Scope, Statement
+from chaosblink.signoff.signature import Decision, SignedScope, Statement
 from chaosblink.system import schemas, text_files
 
 _LOAD_IS_SENT = "recording-counts"
@@ -122,7 +122,7 @@ def _with_known(decision: Decision, outcome: Outcome) -> Decision:
     return replace(decision, waivers=[*decision.waivers, *added])
 
 
-def scope_of(verdicts: list[Verdict]) -> Scope:
+def scope_of(verdicts: list[Verdict]) -> SignedScope:
     """Return the experiments that a signature can rest on, and the promises without a result."""
     without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
     for verdict in verdicts:
@@ -137,10 +137,10 @@ def scope_of(verdicts: list[Verdict]) -> Scope:
     proven = {
         verdict.experiment for verdict in verdicts if verdict.promise == _LOAD_IS_SENT and verdict.verdict == PASS
     }
-    return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
+    return SignedScope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
 
 
-def completed(scope: Scope, folder: Path) -> Scope:
+def completed(scope: SignedScope, folder: Path) -> SignedScope:
     """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
     run, rounds, loads, rates = read_run(folder), {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
@@ -163,7 +163,7 @@ def completed(scope: Scope, folder: Path) -> Scope:
     )
 
 
-def upgraded(signed: Scope, run: Path) -> Scope:
+def upgraded(signed: SignedScope, run: Path) -> SignedScope:
     """Return a signed scope with the fields that earlier releases did not sign, read from its unchanged run."""
     if signed.tool and signed.tested:
         return signed

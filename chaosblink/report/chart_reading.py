@@ -10,7 +10,7 @@ import click
 
 from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult, Problem
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
-from chaosblink.report.readiness import COLOURS, Readiness, printable, wrapped
+from chaosblink.report.readiness import COLOURS, ConformanceReport, printable, wrapped
 from chaosblink.report.wording import counted
 from chaosblink.system.terminal import is_verbose
 
@@ -25,7 +25,7 @@ _MOST_SHOWN = 30
 
 
 @dataclass(frozen=True)
-class ChartReading(Readiness):
+class ChartReading(ConformanceReport):
     """The results for one chart or set of manifests; `servers` are its workloads with known servers."""
 
     proof: str = ""

@@ -17,7 +17,7 @@ from chaosblink.recording.files import JUNIT, PAGE
 from chaosblink.recording.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
 from chaosblink.report.junit import write_suites
 from chaosblink.report.page import write_page
-from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, Readiness, printable
+from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, ConformanceReport, printable
 from chaosblink.system import text_files
 from chaosblink.system.terminal import aligned
 
@@ -46,14 +46,14 @@ def withdraw(folder: Path) -> None:
 class Clusters:
     """The readiness of each cluster."""
 
-    every: list[Readiness]
+    every: list[ConformanceReport]
 
     @property
-    def worst(self) -> Readiness:
+    def worst(self) -> ConformanceReport:
         return self.worst_first[0]
 
     @property
-    def worst_first(self) -> list[Readiness]:
+    def worst_first(self) -> list[ConformanceReport]:
         return sorted(self.every, key=lambda each: list(VERDICTS).index(each.status))
 
     @property
@@ -96,7 +96,7 @@ class Clusters:
             rows.append((printable(self.name_of(each)), verdict, printable(each.answer or each.counts)))
         return aligned(rows)
 
-    def name_of(self, one: Readiness) -> str:
+    def name_of(self, one: ConformanceReport) -> str:
         """Return a cluster's name, with its source if another has the same."""
         return one.title if sum(each.cluster == one.cluster for each in self.every) > 1 else one.cluster
 

@@ -35,7 +35,7 @@ COLOURS = {FAIL: "red", PASS: "green"}
 
 
 @dataclass(frozen=True)
-class Readiness:
+class ConformanceReport:
     """The rules' results for one platform; `options` select that platform in a command."""
 
     results: list[RuleResult]
@@ -105,12 +105,12 @@ class Readiness:
         others = "".join(f", {by_status[status]} {word}" for status, word in COUNTED.items() if by_status[status])
         return f"{by_status[PASS]} of {len(self.results)} rules hold{others}"
 
-    def assuming(self, what: str) -> Readiness:
+    def assuming(self, what: str) -> ConformanceReport:
         """Return it with one more condition for each successor that it names."""
         results = [replace(one, assumed=(*one.assumed, what)) if one.successors else one for one in self.results]
         return replace(self, results=results)
 
-    def with_places(self, in_chart: Mapping[str, ChartResult]) -> Readiness:
+    def with_places(self, in_chart: Mapping[str, ChartResult]) -> ConformanceReport:
         """Return it with the place of each fix, for the rules that these servers' chart breaks too."""
         results = [
             replace(one, fix=in_chart[one.rule].with_places(one.fix))

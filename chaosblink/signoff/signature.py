@@ -27,7 +27,7 @@ class NotVerified(PlatformError):
 
 
 @dataclass(frozen=True, slots=True)
-class Scope:
+class SignedScope:
     """What a decision rests on: the experiments that ran, and the promises that have no result."""
 
     experiments: list[str]
@@ -68,7 +68,7 @@ class Decision:
     accepted: bool
     waivers: list[Waiver]
     note: str = ""
-    scope: Scope | None = None
+    scope: SignedScope | None = None
     """Set by signing; earlier releases did not record it."""
 
     @property

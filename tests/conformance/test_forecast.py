@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
 from chaosblink.report.clusters import Clusters
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 
 
 def result(status, step=None, question="", **more):
@@ -18,7 +18,7 @@ def result(status, step=None, question="", **more):
 
 
 def readiness(*results):
-    return Readiness(list(results), ["db1"], "--platform live.yaml", datetime.datetime.now().astimezone(), 1.0)
+    return ConformanceReport(list(results), ["db1"], "--platform live.yaml", datetime.datetime.now().astimezone(), 1.0)
 
 
 NAMED = result(PASS, Step.CHOOSE, successors=(Successor("db1", ("db2",), lossless=True),))

@@ -15,7 +15,7 @@ from chaosblink.judgement.checkers import readiness as in_a_round
 from chaosblink.platforms.file import platform_file
 from chaosblink.recording import readiness as stored
 from chaosblink.report.clusters import Clusters
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 from tests.support.user_commands import written
 
 HOOK = [NotUnderstood("hook", "db1", "it may refuse"), NotUnderstood("hook", "db2", "it may refuse")]
@@ -32,7 +32,7 @@ def readiness(*said, off=None):
         component=SimpleNamespace(leading=""),
     )
     result = replace(apply_rule(rule, [servers], (), off or {}), store="db")
-    return Readiness([result], ["db1"], "", datetime.datetime.now().astimezone(), 1.0)
+    return ConformanceReport([result], ["db1"], "", datetime.datetime.now().astimezone(), 1.0)
 
 
 def test_only_an_unknown_setting_off_its_default_is_named():

@@ -7,13 +7,15 @@ from xml.etree import ElementTree
 import pytest
 
 from chaosblink.report.clusters import Clusters
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 
 
 @pytest.mark.parametrize("name", [os.fsdecode(b"caf\xe9.yaml"), "caf\uffff.yaml", "caf\ufffe.yaml"])
 def test_the_page_and_the_junit_file_stay_readable(tmp_path, name):
     began = datetime.datetime.now(datetime.UTC)
-    unread = Readiness([], [], f"--platform {name}", began, 0, cluster=name, source=name, error=f"{name} is empty")
+    unread = ConformanceReport(
+        [], [], f"--platform {name}", began, 0, cluster=name, source=name, error=f"{name} is empty"
+    )
     page = Clusters([unread, unread]).write(tmp_path)
     assert "caf" in page.read_text(encoding="utf-8")
     cases = ElementTree.parse(tmp_path / "junit.xml").iter("error")

@@ -15,7 +15,7 @@ from chaosblink.recording.chart_results import START, ChartResult, Edit, FixPlac
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, PASS, TAKEOVER, RuleResult
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.report.clusters import Clusters
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome") or ""
 QUIET = "--headless=new --no-sandbox --disable-gpu --no-first-run --disable-background-networking"
@@ -32,8 +32,8 @@ NOW = datetime.datetime.now(datetime.UTC)
 LONG = "x" * 5000
 
 
-def servers(name: str, *results: RuleResult) -> Readiness:
-    return Readiness(list(results), [name], f"--platform {name}", NOW, 1, name, name)
+def servers(name: str, *results: RuleResult) -> ConformanceReport:
+    return ConformanceReport(list(results), [name], f"--platform {name}", NOW, 1, name, name)
 
 
 def test_the_worst_cluster_and_its_broken_rule_come_first(tmp_path: Path) -> None:
@@ -46,7 +46,7 @@ def test_the_worst_cluster_and_its_broken_rule_come_first(tmp_path: Path) -> Non
     assert "Nothing is lost" not in page, "a broken rule's title would read like a pass"
 
 
-def with_long_texts() -> dict[str, list[Readiness]]:
+def with_long_texts() -> dict[str, list[ConformanceReport]]:
     problem = Problem(LONG, LONG, (FixPlace(Edit.CHANGE, LONG, 1, LONG),))
     problems = problem, replace(problem, fix="another")
     fails = ChartResult(LONG, "db", START, LONG, FAIL, LONG, LONG, LONG, LONG, snippet=LONG, problems=problems)

@@ -171,7 +171,7 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
 def test_a_signed_decision_lists_what_was_not_timed():
     rows = [a_verdict({"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"})]
     rows.append(a_verdict({"experiment": "kill", "promise": "recording-counts", "verdict": "pass", "why": ""}))
-    assert signing.scope_of(rows) == signature.Scope(["kill"], {}, {"a busy machine": ["kill/back"]})
+    assert signing.scope_of(rows) == signature.SignedScope(["kill"], {}, {"a busy machine": ["kill/back"]})
 
 
 def test_a_run_that_was_cut_short_is_neither_accepted_nor_compared(runs, keys):

@@ -24,7 +24,7 @@ from blinkchamber.own_chart import cluster, faults, findings, images, installing
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 from chaosblink.runs import from_job, run_folder
 from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import until
@@ -90,7 +90,7 @@ class World:
 
     def conformance(self, *_):
         rule = RuleResult("redis-candidate", "redis", "", "A replica can take over", self.rule, "there is none")
-        return Readiness([rule], ["db-0"], "", datetime.datetime.now(), 1)
+        return ConformanceReport([rule], ["db-0"], "", datetime.datetime.now(), 1)
 
     def job(self, _api, _job, _folder, _progress, amend):
         self.step("run")

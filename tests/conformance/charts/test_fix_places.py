@@ -10,7 +10,7 @@ from chaosblink.conformance.charts import renderer
 from chaosblink.conformance.charts.reading import read_chart, read_manifests
 from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 
 pytestmark = pytest.mark.usefixtures("has_helm")
 HERE = Path(__file__).parent
@@ -153,5 +153,5 @@ def test_a_run_gets_the_place_in_its_warning_and_in_the_rule_that_its_servers_br
         RuleResult("sentinel-quorum", "sentinel", "", "", FAIL, fix="add one"),
         RuleResult("redis-lone-master", "redis", "", "", PASS),
     ]
-    live = Readiness(results, [], "", read_manifests(str(HERE / "sound.yaml")).began, 0).with_places(in_chart)
+    live = ConformanceReport(results, [], "", read_manifests(str(HERE / "sound.yaml")).began, 0).with_places(in_chart)
     assert [one.fix for one in live.results] == [f"add one. Where: prod.yaml:5: change {COUNT}", ""]

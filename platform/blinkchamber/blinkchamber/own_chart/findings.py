@@ -18,7 +18,7 @@ from chaosblink.conformance.charts import identity
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import RUN
 from chaosblink.recording.rule_results import FAIL, UNKNOWN
-from chaosblink.report.readiness import Readiness
+from chaosblink.report.readiness import ConformanceReport
 from chaosblink.runs.rule_verdicts import verdict
 from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
@@ -27,7 +27,7 @@ SETTLES_WITHIN_S = 45.0
 """Seconds in which new servers may still find each other, although their pods are ready."""
 
 
-def conformance(name: str, file: Path) -> Readiness:
+def conformance(name: str, file: Path) -> ConformanceReport:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
     readings = list(conformance_command.read_clusters(name, file))
 
@@ -46,7 +46,7 @@ class ReportAdditions:
     """What a run's folder gets besides the results of its faults."""
 
     chart: identity.ChartIdentity
-    readiness: Readiness
+    readiness: ConformanceReport
     warnings: list[str]
     command: str
     """The command that repeats all of it."""
