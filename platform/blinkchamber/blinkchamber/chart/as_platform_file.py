@@ -1,6 +1,9 @@
 """Prints a running BlinkChamber as a platform file, for `chaosblink describe`.
 
 A platform file is the YAML in which users describe their own servers. It has one entry for each component.
+
+BlinkChamber's Redis has several sets, each a master with its replicas; an entry can describe only one. The edge is
+the HAProxy in front of all servers. `hand_over` says how to make a leader step down: a command or a signal.
 """
 
 from __future__ import annotations
@@ -35,12 +38,15 @@ def platform_file_of(target: Target) -> str:
 
 def entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
-    product, service = components.entry_of(component), target.services().get(component, Service())
+    product = components.entry_of(component)  # says which keys an entry of this component takes
+    service = target.services().get(component, Service())
     settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
     if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
         leader = "redis@1" if component == "redis" else component
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
-    keys = [*product.settings, *(("hand_over", *FACTS) if product.has_data else ())]
+    keys = list(product.settings)
+    if product.has_data:
+        keys += ["hand_over", *FACTS]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
     location = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
     if product.has_service and not in_cluster(target):
@@ -57,18 +63,24 @@ def _processes(target: Target, component: str, files: dict[str, Path]) -> Entry:
         verb: f"{shlex.join(['chaosblink', verb, '--name', target.name])} {{name}}" for verb in ("start", "stop")
     }
     location = {"processes": servers, "pid_file": f"{target.state}/programs/{{name}}.pid", **commands}
-    return location | ({"account": {name: f"file:{file}" for name, file in files.items()}} if files else {})
+    account = {name: f"file:{file}" for name, file in files.items()}
+    return location | ({"account": account} if account else {})
 
 
 def _pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
     """Return the keys of an entry that locate servers in a cluster, and name the Secret with their account."""
     assert in_cluster(target)
-    member = target.member(target.instances(component)[0])
-    labels = member.workload["spec"]["template"]["metadata"]["labels"]
+    first_server = target.member(target.instances(component)[0])
+    labels = first_server.workload["spec"]["template"]["metadata"]["labels"]
     selector = {COMPONENT: component} if labels.get(COMPONENT) == component else labels
-    location: Entry = {"namespace": member.namespace, "selector": ",".join(map("=".join, selector.items()))}
-    keys = {name: file.name for name, file in files.items() if name != CA}
-    return location | {"container": member.box} | ({"secret": chart_names.SECRETS, "keys": keys} if keys else {})
+    location: Entry = {
+        "namespace": first_server.namespace,
+        "selector": ",".join(f"{label}={value}" for label, value in selector.items()),
+        "container": first_server.box,
+    }
+    if keys := {name: file.name for name, file in files.items() if name != CA}:
+        location |= {"secret": chart_names.SECRETS, "keys": keys}
+    return location
 
 
 def _first_set(target: Target, component: str) -> list[Instance]:
@@ -94,7 +106,8 @@ def _facts_without_key(target: Target, component: str) -> Iterator[str]:
         yield f"further sets: {_listed(further)}"
     yield from (f"{name}: {file}" for name, file in service.files.items() if name not in _account_keys(component))
     for promise in (each.on(target.kind) for each in target.promises() if each.component == component):
-        if promise.checker in ("outage", "redundancy") and promise.bound:
+        is_time_limit = promise.checker in ("outage", "redundancy")  # their bounds are in milliseconds
+        if is_time_limit and promise.bound:
             yield f"{promise.id}: {promise.bound / 1000:g}s"
 
 

@@ -65,8 +65,13 @@ PROCESSES, PROCESSES_OF_CORE = 800, 400
 
 def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
     """Return what a platform with these optional parts needs."""
-    sizes = [CORE[target], *([ZITADEL] if zitadel else []), *(PARTS[part] for part in parts)]
-    return Size(*(round(sum(amounts), 2) for amounts in zip(*sizes, strict=True)))
+    sizes = [CORE[target]]
+    if zitadel:
+        sizes.append(ZITADEL)
+    sizes += [PARTS[part] for part in parts]
+    cores = sum(size.cores for size in sizes)
+    memory_gib = sum(size.memory_gib for size in sizes)
+    return Size(round(cores, 2), round(memory_gib, 2))
 
 
 def size_with_all_parts(target: str, zitadel: bool = False) -> Size:
@@ -77,12 +82,14 @@ def size_with_all_parts(target: str, zitadel: bool = False) -> Size:
 def fitting(target: str, machine: Machine, zitadel: bool = False) -> dict[str, Any]:
     """Return the chart's values that switch each part on or off, so that the platform fits the machine."""
     core = _needed(target, zitadel)
-    cores, memory = machine.cores - core.cores, machine.memory_gib - core.memory_gib
+    spare_cores = machine.cores - core.cores
+    spare_memory = machine.memory_gib - core.memory_gib
     values = {}
     for part, size in PARTS.items():
-        fits = size.cores <= round(cores, 2) and size.memory_gib <= memory
+        fits = size.cores <= round(spare_cores, 2) and size.memory_gib <= spare_memory
         if fits:
-            cores, memory = cores - size.cores, memory - size.memory_gib
+            spare_cores -= size.cores
+            spare_memory -= size.memory_gib
         values[part] = {"enabled": fits}
     return values
 
@@ -94,14 +101,17 @@ def fitting_memory(target: str, machine: Machine) -> dict[str, Any]:
 
 def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
     """Return a sentence on why a component is not deployed, with the cores that its part would need."""
-    server, absent = values.get("servers", {}).get(component) or {}, f"{component} is not deployed"
+    absent = f"{component} is not deployed"
+    server = values.get("servers", {}).get(component) or {}
     part = server.get("part", "")
     if server.get("onlyOn", target) != target:
         return f"{component} needs a local platform"
-    if target not in CORE or part not in PARTS or values.get(part, {}).get("enabled", True):
+    is_left_out = target in CORE and part in PARTS and not values.get(part, {}).get("enabled", True)
+    if not is_left_out:
         return absent
-    parts_so_far = list(PARTS)[: list(PARTS).index(part) + 1]
-    return f"{absent} ({part} needs {_needed(target, runs_program(values), parts_so_far).cores:g} cores)"
+    parts_up_to_it = list(PARTS)[: list(PARTS).index(part) + 1]  # the parts before it get their cores first
+    needed = _needed(target, runs_program(values), parts_up_to_it)
+    return f"{absent} ({part} needs {needed.cores:g} cores)"
 
 
 def too_small(machine: Machine, values: dict[str, Any]) -> str:
@@ -112,7 +122,8 @@ def too_small(machine: Machine, values: dict[str, Any]) -> str:
             "raise the limit (a container: --memory)"
         )
     parts = [f"{part}.enabled=false" for part in PARTS if values[part]["enabled"]]
-    if machine.processes >= (needed := PROCESSES if parts else PROCESSES_OF_CORE):
+    needed = PROCESSES if parts else PROCESSES_OF_CORE
+    if machine.processes >= needed:
         return ""
     fewer = f", or use --set {','.join(parts)}" if machine.processes >= PROCESSES_OF_CORE else ""
     return (
@@ -129,7 +140,8 @@ def summary(target: str, machine: Machine, values: dict[str, Any]) -> str:
         f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     )
     resources = f"a slow machine, worth {resources}" if machine.is_slow else resources
-    if not missing and not all(part["enabled"] for part in fitting_parts.values()):
+    all_fit = all(part["enabled"] for part in fitting_parts.values())
+    if not missing and not all_fit:  # the user has enabled the others all the same
         return f"{resources}: too little to time failovers with every part"
     if not missing:
         return f"{resources}: room for every part"
@@ -142,21 +154,26 @@ def this_machine(root: Path = Path("/")) -> Machine:
     if platform.system() != "Linux":
         return _engines_machine()
     memory = psutil.virtual_memory()
-    total, free, processes = float(memory.total), float(memory.available), math.inf
-    if os.geteuid() and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
+    total = float(memory.total)
+    free = float(memory.available)
+    processes = math.inf
+    is_root = os.geteuid() == 0  # the limit on a user's processes does not apply to root
+    if not is_root and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
         processes = limit
     for group in control_groups("memory", root):
-        for limit_file, used_file, cache in (
-            ("memory.max", "memory.current", "inactive_file"),
-            ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
+        for limit_file, used_file, reclaimable in (
+            ("memory.max", "memory.current", "inactive_file"),  # cgroups v2
+            ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),  # cgroups v1
         ):
-            for maximum in numbers_in(group / limit_file):
-                used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", cache)
-                total, free = min(total, maximum), min(free, maximum - used)
+            for maximum in numbers_in(group / limit_file):  # none if there is no limit
+                used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", reclaimable)
+                total = min(total, maximum)
+                free = min(free, maximum - used)
     for group in control_groups("pids", root):
         for maximum in numbers_in(group / "pids.max"):
             processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
-    return Machine(min(allowed_cores(root), real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
+    cores = min(allowed_cores(root), real_cores(root))
+    return Machine(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
 
 
 def scaled_to_speed(machine: Machine) -> Machine:
@@ -179,6 +196,7 @@ def _engines_machine() -> Machine:
 
 
 def _statistic(file: Path, name: str) -> float:
+    """Return a figure from a file of `name value` lines; 0 if it is missing."""
     try:
         statistics = dict(line.split() for line in file.read_text().splitlines())
     except OSError:

@@ -18,7 +18,11 @@ RENEWED = datetime.timedelta(hours=24)
 
 
 class Authority:
-    """Signs the first certificates of servers; its key lives only in this object and, if they are renewed, in Vault."""
+    """A CA that signs the first certificates of a new platform's servers.
+
+    With `renewed`, the servers' certificates are short-lived, and Vault issues the later ones with this CA's key.
+    Otherwise the key is never stored.
+    """
 
     def __init__(self, platform: str, lifetime: datetime.timedelta = LIFETIME, renewed: bool = False) -> None:
         self._lifetime = RENEWED if renewed else lifetime
@@ -30,7 +34,7 @@ class Authority:
         return self._certificate.public_bytes(serialization.Encoding.PEM)
 
     def with_key(self) -> bytes:
-        """Return it with its key, for the next signer."""
+        """Return the CA's certificate and its private key as PEM, so that Vault can take over the signing."""
         return self.certificate() + private_pem(self._key)
 
     def files(self, addresses: list[str], names: list[str]) -> dict[str, bytes]:
@@ -38,7 +42,7 @@ class Authority:
         return issue_files(self._certificate, self._key, self._lifetime, names, addresses)
 
     def issue(self, directory: Path, addresses: list[str], names: list[str]) -> None:
-        """Write these files, and `tls.pem` with certificate and key together, as HAProxy wants them."""
+        """Write the files of a new certificate, and `tls.pem` with certificate and key together for HAProxy."""
         files = self.files(addresses, names)
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         (directory / "ca.crt").write_bytes(files["ca.crt"])

@@ -1,6 +1,9 @@
 """Names that the Helm chart gives to namespaces, Secrets, accounts and hosts, and the names of kind clusters.
 
 The Python code and the chart's templates must agree on them.
+
+The suite is BlinkChaos itself, which runs in pods of the cluster. Identity is ZITADEL or our imitation of it, the
+edge is the HAProxy in front of all servers, and the injector is the Vault Agent Injector.
 """
 
 from __future__ import annotations
@@ -27,8 +30,12 @@ CONFORMANCE_ACCOUNT = "chaosblink-conformance"
 """The service account of a conformance run, which may run commands in pods."""
 STRANGER = "chaosblink-stranger"
 """A pod in namespace `identity` during conformance runs, to which no NetworkPolicy gives special access."""
-SECRETS, CA, VALUES = "blinkchamber-secrets", "blinkchamber-ca", "chaosblink-values"
-"""The Secret with a namespace's passwords, and the ConfigMaps with the CA and with the release's values."""
+SECRETS = "blinkchamber-secrets"
+"""The Secret with a namespace's passwords."""
+CA = "blinkchamber-ca"
+"""The ConfigMap with the CA's certificate."""
+VALUES = "chaosblink-values"
+"""The ConfigMap with the release's values."""
 VAULT_INIT = ("blinkchamber", "vault-init")
 """Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
 NODE_DRIVER_VARIABLE = "CHAOSBLINK_NODE_DRIVER"
@@ -42,7 +49,7 @@ KIND_PREFIX = "kind-"
 
 EDGE_HOST = "edge.ingress.svc.cluster.local"
 REDIS_HOST = "redis-master.database.svc.cluster.local"
-"""The servers' names for the edge and for the current master of set 1: each has one address per edge instance."""
+"""The DNS names of the edge and of the first Redis master, which the edge proxies. Both resolve to every edge pod."""
 
 
 def is_kind(context: str) -> bool:
@@ -51,9 +58,9 @@ def is_kind(context: str) -> bool:
 
 
 def selects_kind(options: str) -> bool:
-    """Return whether a target's `options` select a kind cluster; in a pod, the suite knows no context."""
-    selected = dict(pairwise(options.split()))
-    return selected.get("--target") == "kind" or is_kind(selected.get("--context", ""))
+    """Return whether command-line `options` such as `--target kind` or `--context kind-x` select a kind cluster."""
+    word_after = dict(pairwise(options.split()))
+    return word_after.get("--target") == "kind" or is_kind(word_after.get("--context", ""))
 
 
 def cluster_of(context: str) -> str:

@@ -1,4 +1,9 @@
-"""Reads the user's values for the chart as Helm does (files, `--set`, `--set-string`), and checks them at once."""
+"""Reads the user's values for the chart as Helm does (files, `--set`, `--set-string`), and checks them at once.
+
+A local platform takes the same values as a cluster, but runs without Helm. "Chosen" values are the user's alone, and
+"complete" ones include the chart's defaults. A file is parsed twice: with Helm's types, and as `written`, where each
+scalar is still the user's text with its line number.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +36,13 @@ SWITCHES = ("VAULT_AUTO_UNSEAL",)
 """Variables that a start script compares with `true`, although the schema takes any text for them below `servers`."""
 
 
-def from_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
+def from_options(files: tuple[Path, ...], sets: tuple[str, ...], set_strings: tuple[str, ...]) -> Values:
     """Return the values of `-f`, `--set` and `--set-string`; later ones win. PlatformError for an invalid one."""
     chosen: Values = {}
     for file in files:
         text = text_files.read_text(Path("/dev/stdin") if file == Path("-") else file)
-        written = yaml_files.parsed(text, file, written=True)  # Helm names no line, and accepts duplicate keys
+        # Our parser goes first, because it names the line of a mistake and refuses duplicate keys.
+        written = yaml_files.parsed(text, file, written=True)
         if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
         _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
@@ -45,15 +51,18 @@ def from_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[st
         chosen = laid_over(chosen, of_file)
     for expression in sets:
         chosen = _set(chosen, "--set", expression)
-    for expression in texts:
+    for expression in set_strings:
         chosen = _set(chosen, "--set-string", expression, as_text=True)
     return chosen
 
 
 def _refuse_empty_sections(written: Any, defaults_here: Any, file: Path, prefix: str = "") -> None:
     """Raise PlatformError for a section with only comments, which would remove all of the chart's values in it."""
-    for key, inner in written.items() if isinstance(written, dict) and isinstance(defaults_here, dict) else ():
-        if isinstance(inner, scalars.Written) and not inner and isinstance(defaults_here.get(key), dict):
+    if not (isinstance(written, dict) and isinstance(defaults_here, dict)):
+        return
+    for key, inner in written.items():
+        is_empty = isinstance(inner, scalars.Written) and not inner
+        if is_empty and isinstance(defaults_here.get(key), dict):
             raise PlatformError(
                 f"{file}, line {inner.line}: {prefix}{key} has no values, so Helm would remove the chart's; "
                 f"delete the line, or write `{key}: {{}}`"
@@ -76,12 +85,20 @@ def _as_typed(value: Any, written: Any, node: schemas.Schema, name: str = "") ->
         items = written if isinstance(written, list) else []
         item_schema = schemas.below(node, None, schema())
         return [_as_typed(inner, item, item_schema) for inner, item in zip_longest(value, items[: len(value)])]
-    types, text = node.get("type", ()), str(written if isinstance(written, str) else value)
-    if "integer" in types and re.fullmatch("0[0-9]{1,18}", text):
+    return _scalar_as_typed(value, written, node, name)
+
+
+def _scalar_as_typed(value: Any, written: Any, node: schemas.Schema, name: str) -> Any:
+    """Return one scalar: Helm's `value`, or the text that was `written` if the schema asks for text."""
+    types = node.get("type", ())
+    text = str(written if isinstance(written, str) else value)
+    has_leading_zero = re.fullmatch("0[0-9]{1,18}", text)
+    if "integer" in types and has_leading_zero:
         return int(text)  # YAML and a start script's arithmetic would both read it as octal
-    if value is None or not isinstance(written, str) or "string" not in types or "integer" in types:
+    wants_text = "string" in types and "integer" not in types
+    if value is None or not isinstance(written, str) or not wants_text:
         return value
-    if isinstance(value, int) and scalars.THOUSANDS.fullmatch(text):
+    if isinstance(value, int) and scalars.THOUSANDS.fullmatch(text):  # a number with separators, such as 1_000
         return value
     is_switch = isinstance(value, bool) and (text.lower() in ("true", "false") or name in SWITCHES)
     return value if is_switch and "boolean" in types else text
@@ -111,15 +128,20 @@ def cheap() -> Values:
     return dict(yaml_files.read_yaml(CHART / "values-cheap.yaml"))
 
 
-def security_of(deployed: Values, keys: Values | None = None) -> Values:
-    """Return a release's values for the keys of values-cheap.yaml, which are its security settings.
+def security_of(deployed: Values, cheap_values: Values | None = None) -> Values:
+    """Return a release's security settings: its values for the keys of values-cheap.yaml.
 
-    A release that lacks one of these keys behaves as with the cheap value.
+    A release that lacks one of these keys behaves as with the cheap value. `cheap_values` serves the recursion.
     """
-    return {
-        key: security_of(deployed.get(key) or {}, inner) if isinstance(inner, dict) else deployed.get(key, inner)
-        for key, inner in (cheap() if keys is None else keys).items()
-    }
+    if cheap_values is None:
+        cheap_values = cheap()
+    settings: Values = {}
+    for key, cheap_value in cheap_values.items():
+        if isinstance(cheap_value, dict):
+            settings[key] = security_of(deployed.get(key) or {}, cheap_value)
+        else:
+            settings[key] = deployed.get(key, cheap_value)
+    return settings
 
 
 def laid_over(below: Values, above: Values, by_element: bool = False) -> Values:
@@ -175,7 +197,8 @@ def schema() -> schemas.Schema:
 
 def defaults() -> dict[str, str]:
     """Return the keys for `--set` with the chart's values; empty if there is no value or it is a list."""
-    values, by_key = complete({}), {}
+    values = complete({})
+    by_key = {}
     for key in schemas.keys(schema(), schema()):
         value: Any = values
         for name in key.split("."):
@@ -186,17 +209,20 @@ def defaults() -> dict[str, str]:
 
 
 def _set(chosen: Values, option: str, expression: str, as_text: bool = False) -> Values:
+    """Return the chosen values with one argument of --set or --set-string applied."""
     hint = r"; write it as key=value, and \, for a comma in a value"
     try:
         given = _as_typed(helm_syntax.parse_set(expression, as_text), None, schema())
     except ValueError as error:
         raise PlatformError(f"{option} {expression}: {error}{hint}") from None
-    chosen = laid_over(chosen, given, by_element=bool(re.search(r"\[\d+\]", expression)))
+    sets_list_element = bool(re.search(r"\[\d+\]", expression))
+    chosen = laid_over(chosen, given, by_element=sets_list_element)
     _check(chosen, partial=True)
     return chosen
 
 
 def _check(values: Values, source: str = "", partial: bool = False) -> None:
+    """Raise PlatformError for values that break the schema. `partial` values may lack required keys."""
     if wrong := list(schemas.problems(without_nulls(values), schema(), partial)):
         raise PlatformError(f"{source}{'; '.join(wrong)} (see platform/chart/values.yaml)")
 
@@ -209,7 +235,8 @@ def webhook_host(values: Values) -> str:
         parts = urlsplit(str(url))
         if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0:
             return parts.hostname
-    raise PlatformError("servers.alertmanager.env.ALERT_WEBHOOK: write it as http://HOST:PORT/")  # it may hold a secret
+    # The message leaves out the URL, which may hold a secret.
+    raise PlatformError("servers.alertmanager.env.ALERT_WEBHOOK: write it as http://HOST:PORT/")
 
 
 def is_own_host(host: str) -> bool:
@@ -231,10 +258,8 @@ def _refuse_impossible(values: Values) -> None:
         for name in CHOICES.keys() & variables.keys():
             if variables[name].lower() not in ("", *CHOICES[name]):
                 raise PlatformError(f"{name}={variables[name]}: the server takes {', '.join(CHOICES[name])}")
-    if (
-        database["replicaCount"] == 1
-        and database["env"].get("PG_SYNCHRONOUS_COMMIT", "on").lower() not in ASYNCHRONOUS_COMMITS
-    ):
+    waits_for_standby = database["env"].get("PG_SYNCHRONOUS_COMMIT", "on").lower() not in ASYNCHRONOUS_COMMITS
+    if database["replicaCount"] == 1 and waits_for_standby:
         raise PlatformError(
             "postgresql-ha.postgresql.replicaCount=1: every write would wait for a standby, and there is none; use 2 "
             "or more, or postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local"

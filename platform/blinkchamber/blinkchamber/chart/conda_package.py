@@ -24,8 +24,12 @@ SILENT_S = 20
 async def download(url: str, archive: Path) -> None:
     """Download a file; TimeoutError if it stops growing."""
     archive.touch()
-    task, size = asyncio.create_task(download_to_path(Client(), url, archive)), 0
-    while not (await asyncio.wait([task], timeout=SILENT_S))[0]:
+    task = asyncio.create_task(download_to_path(Client(), url, archive))
+    size = 0
+    while True:
+        finished, _ = await asyncio.wait([task], timeout=SILENT_S)
+        if finished:
+            break
         if archive.stat().st_size == size:
             raise TimeoutError(f"no data for {SILENT_S} s")
         size = archive.stat().st_size
@@ -46,8 +50,8 @@ if __name__ == "__main__":
     try:
         unpack(input(), sys.argv[1], sys.argv[2], Path(sys.argv[3]))
     except Exception as error:  # rattler's errors have no common base
-        message = re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split()))
-        print(
-            NO_CONNECTION if "error sending request" in message else message, flush=True
-        )  # its threads may crash the exit
+        one_line = " ".join(str(error).split())
+        message = re.sub(r"( for url)? \S*://\S+", "", one_line)  # without URLs, which may hold the password
+        # Flush now, because rattler's threads may crash the interpreter as it exits.
+        print(NO_CONNECTION if "error sending request" in message else message, flush=True)
         sys.exit(1)

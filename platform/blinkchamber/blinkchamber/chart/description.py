@@ -14,19 +14,24 @@ from chaosblink.platforms import Target
 
 
 def services(target: Target) -> Services:
-    """Return the edge's entrances with the suite's accounts."""
+    """Return a `Service` for each component: the edge's address for it, its settings, and its credential files.
+
+    The settings are keys of a platform file. They say what the test clients may do on these servers, such as leave
+    their data behind (`data_may_stay`).
+    """
 
     def files(**names: str) -> dict[str, str]:
         return {key: str(target.secret_file(name)) for key, name in names.items()}
 
     ca = {"ca.crt": str(target.ca_file)}
-    hand_over = {"hand_over": "SIGUSR1"}  # the start scripts trap it
+    hand_over = {"hand_over": "SIGUSR1"}  # on this signal, a leader's start script steps down
     postgresql = {**Postgresql.settings, "tables": "chaos_"} | hand_over
-    postgresql |= _true_facts("data_may_stay", "takes_prepared_statements")
-    redis = _true_facts("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
+    postgresql |= _yes_to("data_may_stay", "takes_prepared_statements")
+    redis = _yes_to("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
     vault_settings = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
-    vault_settings |= _true_facts("data_may_stay", "may_overwrite")
-    vault_settings |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
+    vault_settings |= _yes_to("data_may_stay", "may_overwrite")
+    if not vault.is_hashicorp(target.settings):
+        vault_settings["standby_reads"] = "yes"  # OpenBao's standbys answer reads themselves
     app_role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
         "postgresql": Service(*entrance(target, "postgresql"), postgresql, files(**Postgresql.secrets)),
@@ -49,6 +54,6 @@ def entrance(target: Target, name: str) -> tuple[str, int]:
     return ",".join(edge.address for edge in target.instances("edge")), port
 
 
-def _true_facts(*facts: str) -> dict[str, str]:
+def _yes_to(*facts: str) -> dict[str, str]:
     """Return settings that say yes to these keys of a platform file."""
     return dict.fromkeys(facts, "yes")

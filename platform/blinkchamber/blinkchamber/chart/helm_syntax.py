@@ -12,9 +12,14 @@ from chaosblink.system import yaml_files
 
 Values = dict[str, Any]
 NAME = r"(?:\\.|[^\\=\[,.])+"
+"""One part of a key: `a` in `a.b[0]=1`. Here and below, a backslash escapes the next character."""
 INDEX = r"\[\+?[0-9]+\]"
 KEY = re.compile(rf"{NAME}(?:{INDEX})*(?:\.{NAME}(?:{INDEX})*)*", re.DOTALL)
+"""Names with optional list indexes, joined by dots: `a.b[0].c`."""
 VALUE = re.compile(r"=(?:\{(?P<items>(?:\\.|[^\\}])*)\}|(?!\{)(?P<single>(?:\\.|[^\\,])*)\\?),?", re.DOTALL)
+"""What follows a key, up to the next key: a list, `={x,y},` (group `items`), or one value, `=x,` (`single`)."""
+ITEM = re.compile(r"((?:\\.|[^\\,])*),", re.DOTALL)
+"""One item of a list, with the comma after it."""
 WORDS = {"true": True, "false": False, "null": None}
 LAST_INDEX = 65536
 """Helm's limit, which keeps a typo from making a huge list."""
@@ -31,6 +36,7 @@ def parse_set(expression: str, as_text: bool = False) -> Values:
         if not (value := VALUE.match(expression, key.end())):
             is_list = expression.startswith("={", key.end())
             raise ValueError("a list must end with }" if is_list else f'key "{key[0]}" has no value')
+        # The key `a.b[0]` becomes the steps ["a", "b", 0].
         steps = [
             int(index[1:-1]) if index else _unescaped(name)
             for index, name in re.findall(rf"(?s)({INDEX})|({NAME})", key[0])
@@ -38,7 +44,7 @@ def parse_set(expression: str, as_text: bool = False) -> Values:
         if value["items"] is None:
             _set_at(values, steps, convert(value["single"]))
         else:
-            items = re.findall(r"(?s)((?:\\.|[^\\,])*),", f"{value['items']},")
+            items = ITEM.findall(value["items"] + ",")
             _set_at(values, steps, [convert(item) for item in items])
         position = value.end()
     return values
@@ -97,7 +103,7 @@ class _HelmLoader(yaml_files.LOADER):
             return node.value.lower() in ("y", "yes", "true", "on")
         if tag == "timestamp" or (tag in ("int", "float") and ":" in node.value):
             return node.value
-        if tag == "int" and "o" in node.value:
+        if tag == "int" and "o" in node.value:  # octal: 0o17
             return int(node.value.replace("_", ""), 8)
         value = super().construct_object(node, deep)
         if isinstance(value, float) and not math.isfinite(value):
@@ -106,9 +112,10 @@ class _HelmLoader(yaml_files.LOADER):
 
 
 # Go's YAML library also reads these forms, which PyYAML takes for text.
-for _tag, _pattern, _first in (
+for _tag, _pattern, _first_characters in (
     ("bool", "[yYnN]", "yYnN"),
     ("int", "[-+]?0o[0-7]+", "-+0"),
     ("float", r"[-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?", "-+.0123456789"),
 ):
-    _HelmLoader.add_implicit_resolver(f"tag:yaml.org,2002:{_tag}", re.compile(f"(?:{_pattern})$"), list(_first))
+    _form = re.compile(f"(?:{_pattern})$")
+    _HelmLoader.add_implicit_resolver(f"tag:yaml.org,2002:{_tag}", _form, list(_first_characters))

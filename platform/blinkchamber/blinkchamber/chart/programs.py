@@ -1,4 +1,4 @@
-"""Finds the program of a product that users install themselves, or that we download."""
+"""Finds the executable of Vault or ZITADEL, which the user has installed or we have downloaded."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ class Program(NamedTuple):
 
     def locate(self, path: str = "") -> Path:
         """Return the program at `path` or on the PATH, without running it; PlatformError if there is none."""
-        program = shutil.which(os.path.expanduser(path) or self.name, path=for_tools()["PATH"])  # noqa: PTH111 - never raises
+        wanted = os.path.expanduser(path) or self.name  # noqa: PTH111 - Path.expanduser raises for an unknown user
+        program = shutil.which(wanted, path=for_tools()["PATH"])
         if not program:
             where = f"at {path!r}" if path else "on the PATH"
             raise PlatformError(f"{self.product}'s program is not {where}: {self.how_to_get}")
@@ -37,7 +38,8 @@ class Program(NamedTuple):
 
     def find(self, path: str = "") -> tuple[Path, str]:
         """Return the program at `path` or on the PATH, and its version; PlatformError unless it is this product."""
-        program, output = self.locate(path), b""
+        program = self.locate(path)
+        output = b""
         with suppress(OSError, subprocess.SubprocessError):
             output = subprocess.check_output(
                 [program, self.argument],
@@ -55,8 +57,10 @@ def cache_path(folder: str, name: str) -> Path:
     """Return where a download is cached. Root's cache is in no home, because the servers' users must reach it."""
     cache = Path(os.environ.get("XDG_CACHE_HOME", ""))
     if not cache.is_absolute():
-        cache = Path.home().absolute() / ".cache" if os.geteuid() else Path("/var/cache")
+        is_root = os.geteuid() == 0
+        cache = Path("/var/cache") if is_root else Path.home().absolute() / ".cache"
     program = cache / "chaosblink" / folder / name
-    if not os.access(program, os.X_OK) and unwritable(program.parent):
-        return state_root() / folder / name
+    is_cached = os.access(program, os.X_OK)
+    if not is_cached and unwritable(program.parent):
+        return state_root() / folder / name  # beside the platforms' state instead
     return program

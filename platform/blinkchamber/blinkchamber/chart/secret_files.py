@@ -1,6 +1,9 @@
 """Generates the passwords and keys of a new platform.
 
 A local platform keeps one file for each, with mode 0600, and a copy for each instance that needs it.
+
+Identity is the login server: ZITADEL, or our lighter imitation of it (the stand-in). With `generated_ids`, its OAuth
+clients get random ids; otherwise the stand-in uses fixed ones.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ def create(directory: Path, names: Iterable[str], generated_ids: bool = True) ->
 def fresh(names: Iterable[str], generated_ids: bool) -> dict[str, bytes]:
     """Return a new password for each name, and the secrets of Vault and identity."""
     return {name: secrets.token_urlsafe(24).encode() for name in (*FOR_IDENTITY, *names)} | {
-        "seal-key": secrets.token_bytes(32),  # the KMS stand-in, which lets a Vault node unseal itself
+        "seal-key": secrets.token_bytes(32),  # for our imitation of a cloud KMS, with which Vault unseals itself
         "masterkey": secrets.token_hex(16).encode(),  # ZITADEL's is 32 characters
         "client-ids": json.dumps(_client_ids() if generated_ids else {}).encode(),
     }

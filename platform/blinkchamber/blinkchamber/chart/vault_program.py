@@ -1,4 +1,8 @@
-"""Chooses between HashiCorp Vault and OpenBao for a new platform, and finds Vault's program."""
+"""Chooses between HashiCorp Vault and OpenBao for a new platform, and finds Vault's program.
+
+The chart's values decide. `vault.program` names an executable. `vault.product=vault` takes the one on the PATH, if
+there is one. Otherwise Vault is downloaded, unless `vault.product=openbao`.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +18,11 @@ from chaosblink.instances import PlatformError
 HOW_TO_GET = (
     "download it yourself (licence BUSL-1.1) from HashiCorp or conda-forge, and name it with --set vault.program=PATH"
 )
-find = Program("HashiCorp Vault", "vault", "version", rb"Vault v([^\s,]*)", HOW_TO_GET).find
-"""Refuses OpenBao, which is often installed under the same name."""
+PROGRAM = Program(
+    "HashiCorp Vault", name="vault", argument="version", pattern=rb"Vault v([^\s,]*)", how_to_get=HOW_TO_GET
+)
+find = PROGRAM.find
+"""Returns a program's path and version. It refuses OpenBao, which is often installed under the same name."""
 
 
 def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
@@ -26,13 +33,14 @@ def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
         return None
     if vault.get("program"):
         return find(vault["program"])[0]
-    if product:
+    if product == "vault":
         with suppress(PlatformError):
             return find()[0]
     try:
         program, version = find(str(vault_download.fetch(progress)))
     except PlatformError as error:
-        problem = f"HashiCorp Vault cannot be fetched ({str(error).removesuffix(f': {HOW_TO_GET}')})"
+        reason = str(error).removesuffix(f": {HOW_TO_GET}")  # the advice comes once, below
+        problem = f"HashiCorp Vault cannot be fetched ({reason})"
         raise PlatformError(f"{problem}: {HOW_TO_GET}, or test OpenBao with --set vault.product=openbao") from None
     progress(f"HashiCorp Vault {version}, licence BUSL-1.1; --set vault.product=openbao runs OpenBao instead")
     return program

@@ -2,6 +2,9 @@
 
 The set-up is a program of its own (`MODULE`). The local and the cluster installer send it the same request, and turn
 its answer into the same secret files.
+
+The stand-in is our lighter imitation of ZITADEL; `runs_program` is true if the real one runs instead. `values` are
+those of the Helm chart.
 """
 
 from __future__ import annotations
@@ -16,16 +19,19 @@ MODULE = "blinkchamber.clients.zitadel_setup"
 
 
 def needs_set_up(values: dict[str, Any]) -> bool:
-    """Return whether a new platform's own identity nodes are set up. With fixed ids, the stand-in needs nothing."""
-    generates = values["zitadel"].get("generatedIds") and values["vault"]["setup"]["enabled"]
-    return runs_program(values) or bool(is_stand_in(values) and generates)
+    """Return whether the set-up must run on a new platform: always for ZITADEL, and for a stand-in with random ids."""
+    generates_ids = values["zitadel"].get("generatedIds") and values["vault"]["setup"]["enabled"]
+    return runs_program(values) or bool(is_stand_in(values) and generates_ids)
 
 
 def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
-    """Return the fields of the set-up's `SetupRequest`, except for the edge and its CA; `secret` reads one by name."""
+    """Return the set-up's request, without the address and the CA, which the installer adds.
+
+    `secret` returns one of the platform's passwords by its name.
+    """
     env = values["zitadel"]["env"]
-    for_program = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
-    return for_program | {
+    only_for_zitadel = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
+    return only_for_zitadel | {
         "users": max(1, int(env["SEED_USERS"])),
         "admin_token": admin_token,
         "user_password": secret("user-password"),
@@ -36,5 +42,6 @@ def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_t
 def secret_files(secret: dict[str, str]) -> dict[str, str]:
     """Return the content of the servers' secret files by name, from the secret that the set-up has stored in Vault."""
     ids = {key: value for key, value in secret.items() if key.endswith("_id")}
+    # The servers need the video application's client, if it has one of its own.
     ids["client_id"] = ids.pop("video_client_id", ids["client_id"])
     return {"login-client-token": secret["token"], "api-secret": secret["api_secret"], "client-ids": json.dumps(ids)}

@@ -1,4 +1,8 @@
-"""Finds ZITADEL's program, and downloads its official release if the values ask for that."""
+"""Finds ZITADEL's program, and downloads its official release if the values ask for that.
+
+The chart's value `zitadel.program` is a path, a name on the PATH, or `release`. If it is empty, the platform runs
+the stand-in, our lighter imitation of ZITADEL.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from chaosblink.system.environment import for_tools, of_caller
 _RELEASE = "release"
 """The value of zitadel.program that means the official release."""
 _MIRROR = ("CHAOSBLINK_ZITADEL_RELEASES", "CHAOSBLINK_ZITADEL_CHECKSUM")
+"""Variables with which a user names a mirror; the download script reads them."""
 HOW_TO_GET = f"name the program of a version 4, or write `{_RELEASE}` to download it (docs/guides/zitadel.md)"
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
 
@@ -33,7 +38,7 @@ def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
 
 
 def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
-    """Like `choose`, but never run the program: it is for Linux, and this machine may be a Mac."""
+    """Return the program for a container image, as `choose` does, but without running it: this may be a Mac."""
     if not runs_program(values):
         return None
     refuse_unfit(values)
@@ -45,7 +50,8 @@ def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _
         program.open("rb") as file,
         mmap(file.fileno(), 0, access=ACCESS_READ) as content,
     ):
-        if content[:4].startswith((b"\x7fELF", b"#!")) and content.find(b"zitadel") >= 0:
+        is_for_linux = content[:4].startswith((b"\x7fELF", b"#!"))
+        if is_for_linux and content.find(b"zitadel") >= 0:
             return program.resolve()
     raise PlatformError(f"{program} is not ZITADEL's program for Linux: {HOW_TO_GET}")
 
@@ -65,7 +71,8 @@ def find(path: str) -> Path:
 
 def _fetched(progress: Callable[[str], None]) -> Path:
     """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
-    program, problem = cache_path("zitadel", "zitadel"), ""
+    program = cache_path("zitadel", "zitadel")
+    problem = ""  # the script's last line that is not about progress
     variables = of_caller() | {"PATH": for_tools()["PATH"]} | {name: os.environ.get(name, "") for name in _MIRROR}
     command = ["bash", str(SCRIPTS / "fetch-zitadel.sh"), str(program.parent)]
     with subprocess.Popen(

@@ -1,4 +1,7 @@
-"""BlinkChamber's commands by task, each with its line in the help: the entry point `chaosblink.commands`."""
+"""Lists the commands that this plug-in adds to `chaosblink`, under their headings in the help.
+
+The engine, which is the package `chaosblink`, loads `TASKS` through the entry point `chaosblink.commands`.
+"""
 
 from __future__ import annotations
 
@@ -33,5 +36,6 @@ TASKS: Tasks = {
         platform.start: "Start a stopped server.",
         platform.switchover: "Make a leader hand over, as before maintenance.",
     },
+    # These replace the engine's commands of the same names, and keep their place and their line in the help.
     "In the place of the engine's": dict.fromkeys(extended.COMMANDS, ""),
 }

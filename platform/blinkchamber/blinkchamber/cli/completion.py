@@ -1,4 +1,7 @@
-"""Shell completion of the names of local platforms, their instances and the chart's values."""
+"""Shell completion of the names of local platforms, their instances and the chart's values.
+
+click calls these functions with the word that the user has `begun` to type.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,8 @@ from chaosblink.platforms import DEFAULT_NAME, PlatformError
 
 def platforms(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return the names of the local platforms."""
-    return matching(standing(), begun)
+    running_platforms = standing()
+    return matching(running_platforms, begun)
 
 
 def instances(context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:

@@ -1,4 +1,8 @@
-"""The command line behind scripts/deploy-umbrella.sh, which manages BlinkChamber's Helm release on a cluster."""
+"""The command line behind scripts/deploy-umbrella.sh, which manages BlinkChamber's Helm release on a cluster.
+
+Commands import what they need only when they run, so that the help appears quickly. `overrides` are the user's --set
+and --values, and `within` is a time in seconds.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ DEFAULT_CONTEXT = "kind-blinkchamber"
 
 
 clear_errors = clear_errors_of("deploy-umbrella", "`status` shows what is left")
+"""Turns an exception into a short message and an exit code."""
 
 
 def _context(_command: click.Context, _option: click.Parameter, given: str | None) -> str:
@@ -32,9 +37,9 @@ def _context(_command: click.Context, _option: click.Parameter, given: str | Non
         return given
     name = os.environ.get("CHAOSBLINK_PLATFORM") or cluster_of(DEFAULT_CONTEXT)
     try:
-        kind_cluster_owner(name)
+        kind_cluster_owner(name)  # raises if a cluster of this name exists, but is not ours
     except PlatformError as error:
-        why = str(error).partition(": choose another name")[0]
+        why = str(error).partition(": choose another name")[0]  # that advice is meant for `chaosblink up`
         raise PlatformError(f"{why}; to use it all the same, add --context {KIND_PREFIX}{name}") from None
     return KIND_PREFIX + name
 
@@ -114,7 +119,8 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
         raise PlatformError(f"{context} is not a kind cluster; remove a part with: upgrade --set PART.enabled=false")
     say = progress()
     release = Release(context, say)
-    deployed, wanted = complete(release.chosen_values()), complete(values(context, overrides, None))
+    deployed = complete(release.chosen_values())
+    wanted = complete(values(context, overrides, None))  # a new installation gets only the parts that fit
     surplus = [part for part in PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
     if not surplus:
         say("every deployed part stays")

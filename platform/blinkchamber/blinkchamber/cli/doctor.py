@@ -95,25 +95,34 @@ def render(checks: list[Check]) -> str:
     for heading in ("", "what", "found", "needed for"):
         table.add_column(heading, overflow="fold")
     for check in checks:
-        mark = "[green]ok[/]" if check.ok else "[red]no[/]" if check.needed_for else "[yellow]note[/]"
+        mark = _mark(check)
         remedy = f"\n[yellow]{check.remedy}[/]" if check.remedy and not check.ok else ""
         table.add_row(mark, check.name, f"{check.found}{remedy}", ", ".join(check.needed_for))
     console = Console(file=sys.stdout, width=None if sys.stdout.isatty() else 140, highlight=False)
     with console.capture() as capture:
         console.print(table)
         for purpose, names in possible(checks).items():
-            word = f"[red]cannot run here[/]: {', '.join(names)}" if names else "[green]can run here[/]"
-            console.print(f"{purpose} ({PURPOSES[purpose]}): {word}")
+            verdict = f"[red]cannot run here[/]: {', '.join(names)}" if names else "[green]can run here[/]"
+            console.print(f"{purpose} ({PURPOSES[purpose]}): {verdict}")
     return capture.get()
 
 
+def _mark(check: Check) -> str:
+    if check.ok:
+        return "[green]ok[/]"
+    return "[red]no[/]" if check.needed_for else "[yellow]note[/]"
+
+
 def _machine_checks() -> list[Check]:
-    machine, load, python = capacity.this_machine(), os.getloadavg()[0], sys.version_info
-    cores, free = allowed_cores(), machine.free_gib
+    machine = capacity.this_machine()
+    load = os.getloadavg()[0]
+    python = sys.version_info
+    cores = allowed_cores()
+    free = machine.free_gib
     counted = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
-    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)  # the hard limit
     root = state_root()
-    disk = psutil.disk_usage(str(nearest(root))).free / 2**30
+    disk = psutil.disk_usage(str(nearest(root))).free / 2**30  # the folder may not exist yet
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
         Check("two cores", cores >= 2, counted, (LOCAL, KIND), "clients and servers share them: add cores"),
@@ -134,25 +143,31 @@ def _machine_checks() -> list[Check]:
             "a container: --pids-limit; a user: ulimit -u",
         ),
         Check("open files", files == resource.RLIM_INFINITY or files >= FILES, f"limit {files}", (LOCAL,)),
-        Check("a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings are unreliable now"),
+        Check(
+            "a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", remedy="timings are unreliable now"
+        ),
     ]
 
 
 def _parts_check(purpose: str, target: str, machine: capacity.Machine) -> Check:
     """Say which parts of a platform are left out here by default."""
     chosen = capacity.fitting(target, machine)
-    size, found = capacity.size_with_all_parts(target), capacity.summary(target, machine, chosen)
+    size = capacity.size_with_all_parts(target)
+    found = capacity.summary(target, machine, chosen)
     name = f"every part of a {purpose} ({size.cores:g} cores, {size.memory_gib:g} GiB)"
     return Check(name, all(part["enabled"] for part in chosen.values()), found)
 
 
 def _privilege_checks() -> list[Check]:
-    root, possible = os.geteuid() == 0, network.namespaces_possible()
+    """Check for the rights that partitions need: a network namespace for each server, joined by a filtering bridge."""
+    root = os.geteuid() == 0
+    possible = network.namespaces_possible()
     refusal = network.refusal() if root else "only root can make one"
     namespaces = "made one" if possible else "unshare --net was refused"
     bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
     remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
     hint = "a container needs CAP_SYS_ADMIN for them"
+    # Without a working container engine, we run kind's nodes with Podman ourselves, which needs namespaces too.
     needs_namespaces = (PARTITIONS,) if _engine_check().ok else (PARTITIONS, KIND)
     return [
         Check("root", root, f"uid {os.geteuid()}", (PARTITIONS,), "run as root; without it a platform uses loopback"),
@@ -182,7 +197,7 @@ def _program_checks() -> list[Check]:
     remedy = preflight.how_to_install()
     checks.append(Check("PostgreSQL with repmgr", bool(servers), found, (LOCAL,), remedy))
     missing = " ".join(preflight.missing_packages(namespaces=False))
-    checks.append(Check("packages of all parts", not missing, f"missing: {missing or 'none'}", (), remedy))
+    checks.append(Check("packages of all parts", not missing, f"missing: {missing or 'none'}", remedy=remedy))
     try:
         bao = _version(str(preflight.bao()), "version")
         return [*checks, Check("OpenBao", bool(bao), bao or "it does not run", (LOCAL,))]
@@ -207,11 +222,15 @@ def _platform_checks() -> list[Check]:
         for layout, phase in map(read_record, standing())
     ]
     busy = "they compete for processor time: `chaosblink down --name NAME`"
-    return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", (), busy)]
+    return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", remedy=busy)]
 
 
 def _engine_check() -> Check:
-    """Look for an engine that runs kind from pulled images. Root's Podman on Debian serves the cluster without them."""
+    """Look for a container engine that can run kind from pulled images.
+
+    For root on Debian, Podman does not count here: there we build the images from packages, and `_kind_checks`
+    checks what that needs.
+    """
     builds_its_own = os.geteuid() == 0 and shutil.which("apt-get")
     for name in ("docker",) if builds_its_own else ("docker", "podman"):
         if _output(name, "info") is not None:
@@ -223,12 +242,14 @@ def _engine_check() -> Check:
 def _kind_checks() -> list[Check]:
     """Check for a working container engine, or else for all that building kind's nodes with Podman needs."""
     engine = _engine_check()
-    has_engine, is_root = engine.ok, os.geteuid() == 0
+    has_engine = engine.ok
+    is_root = os.geteuid() == 0
     podman = _version(_which("podman"), "--version")
     engine_found = engine.found if has_engine else f"podman: {podman or 'not installed'}"
     cgroups = "v2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "v1"
     writable = os.access("/sys/fs/cgroup", os.W_OK)
-    access = "managed by Docker" if has_engine else "writable" if writable else "not writable"
+    own_access = "writable" if writable else "not writable"
+    access = "managed by Docker" if has_engine else own_access
     return [
         Check("container engine", has_engine or bool(podman), engine_found, (KIND,), engine.remedy),
         _kind_packages_check(has_engine),
@@ -242,7 +263,8 @@ def _kind_packages_check(has_engine: bool) -> Check:
     lines = [] if has_engine else (PLATFORM / "kind" / "packages.txt").read_text().splitlines()
     packages = [name for line in lines for name in line.partition("#")[0].split()]
     missing = " ".join(name for name in packages if _output("dpkg-query", "-W", name) is None)
-    found = f"missing: {missing}" if missing else "not needed" if has_engine else "all installed"
+    installed = f"missing: {missing}" if missing else "all installed"
+    found = "not needed" if has_engine else installed
     name = "packages for a cluster without an image registry"
     return Check(name, not missing, found, (KIND,), f"as root: apt-get install {missing}")
 
@@ -250,7 +272,8 @@ def _kind_packages_check(has_engine: bool) -> Check:
 def _go_check(has_engine: bool) -> Check:
     version = re.search(r"go(\d+)\.(\d+)", _version(_which("go"), "version"))
     new_enough = version is not None and (int(version[1]), int(version[2])) >= (1, 24)
-    found = version[0] if version else "not needed" if has_engine else "not installed"
+    without_go = "not needed" if has_engine else "not installed"
+    found = version[0] if version else without_go
     return Check("Go 1.24 or later", has_engine or new_enough, found, (KIND,), "or Docker, which needs no Go")
 
 
@@ -260,7 +283,8 @@ def _which(program: str) -> str:
 
 def _version(*command: str) -> str:
     """Return the first line of a program's version text; empty if it does not run."""
-    return next((line.strip()[:80] for line in (_output(*command) or "").splitlines() if line.strip()), "")
+    lines = (_output(*command) or "").splitlines()
+    return next((line.strip()[:80] for line in lines if line.strip()), "")
 
 
 def _output(*command: str) -> str | None:

@@ -2,6 +2,9 @@
 
 Each one keeps the options and the help of the engine's command, and adds its own. With --platform, which names a file
 that describes other servers, it hands over to the engine. Without, it acts on BlinkChamber.
+
+The engine is the package `chaosblink`. click passes --platform as `file`. The commands' docstrings are appended to
+the engine's help texts.
 """
 
 from __future__ import annotations
@@ -32,20 +35,20 @@ SUBJECTS = {
     "Your own chart": own_chart.FLAGS,
     "Values of a new platform": ("--values", "--set", "--set-string"),
 }
-"""The options that `run` gains."""
+"""The options that `run` gains, by their headings in its help."""
 _image_option = click.option(
     "--image", default="", help="The suite's image [default: images.suite of the release's values]."
 )
 
 
 def _extends(
-    command: click.Command, *more: click.Parameter, **arguments: Any
+    command: click.Command, *more_params: click.Parameter, **arguments: Any
 ) -> Callable[[Callable[..., None]], click.Command]:
     """Return a decorator that makes a command with the options and the help of both `command` and the function."""
 
     def extended(function: Callable[..., None]) -> click.Command:
         added = click.command()(function)
-        params = {each.name: copy(each) for each in (*command.params, *more, *added.params)}
+        params = {each.name: copy(each) for each in (*command.params, *more_params, *added.params)}  # the last wins
         text = "\n\n".join(cleandoc(each.help) for each in (command, added) if each.help)
         return type(command)(command.name, params=[*params.values()], callback=function, help=text, **arguments)
 
@@ -93,7 +96,8 @@ def run(
     """
     if choices["file"] and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
-    if choices["file"] or _target() not in PLACES:
+    is_blinkchamber = not choices["file"] and _target() in PLACES
+    if not is_blinkchamber:
         if conformance or include:
             raise PlatformError("--conformance and --include add BlinkChamber's suites: leave them out")
         _invoke_engine(run_commands.run, **choices)
@@ -104,12 +108,14 @@ def run(
     from blinkchamber.conformance import after_faults
     from blinkchamber.runs.run import run as run_chaos
 
-    options, earlier = run_commands.read_choices(choices)
+    options, earlier_run = run_commands.read_choices(choices)
     if (options.variables or options.var_files) and _target() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
-    say = progress()
-    suites = after_faults.step(choices["name"], options, conformance, say)
-    sys.exit(run_chaos(choices["name"], options, keep, overrides, say, earlier, suites, include))
+    report_progress = progress()
+    conformance_step = after_faults.step(choices["name"], options, conformance, report_progress)
+    sys.exit(
+        run_chaos(choices["name"], options, keep, overrides, report_progress, earlier_run, conformance_step, include)
+    )
 
 
 @_extends(watch_command.watch, context_settings=watch_command.watch.context_settings)
@@ -119,9 +125,10 @@ def watch(seconds: float | None, **choices: Any) -> None:
     """Without --platform, it uses the running BlinkChamber. If there is no command either, it shows roles and login
     success live until Ctrl-C: a table on a terminal, a line per change in a pipe.
     """
-    if not any(value for name, value in choices.items() if name != "name"):
+    only_name_given = not any(value for name, value in choices.items() if name != "name")
+    if only_name_given:
         click.get_current_context().invoke(watch_live, name=choices["name"], seconds=seconds)
-    elif seconds and choices["words"]:
+    elif seconds and choices["words"]:  # the words of the user's command
         raise PlatformError("your command is never ended: leave out --seconds")
     else:
         _invoke_engine(watch_command.watch, **choices)
@@ -131,7 +138,7 @@ def watch(seconds: float | None, **choices: Any) -> None:
 @name_option
 def rollback(name: str, file: Path | None) -> None:
     if not file and _target() in PLACES:
-        or_in_cluster(name, "rollback")
+        or_in_cluster(name, "rollback")  # does not return if the platform is in a cluster
     _invoke_engine(run_commands.rollback, name=name, file=file)
 
 
@@ -152,6 +159,7 @@ def report(run: Path, **options: Any) -> None:
 def describe(name: str, own: bool, **options: Any) -> None:
     from blinkchamber.chart import as_platform_file
 
+    # Without any option, a running local BlinkChamber is the obvious thing to describe.
     if own or (_target() == "local" and not any(options.values()) and name in standing()):
         click.echo(as_platform_file.platform_file_of(open_target(name)))
     else:
@@ -170,9 +178,11 @@ def _both_conformances(
     roles, policies, separation, TLS, secrets, live bounds. They use the running BlinkChamber, or start one and remove
     it afterwards.
     """
+    # Both commands' options arrive together. Separate the engine's, which are about charts, from the suites'.
     suite_names = {each.name for each in suite_commands.conformance.params}
     chart_options = {key: suite_options.pop(key) for key in [*suite_options] if key not in suite_names}
-    if reads_files := any(chart_options.values()):
+    reads_files = any(chart_options.values())
+    if reads_files:  # --values, --set and --set-string then belong to that chart
         chart_options |= {key: suite_options.pop(key) for key in ("files", "sets", "texts")}
     if reads_files and any(suite_options.values()):
         raise PlatformError("--chart and --manifests run no suites: leave out the options for those")
@@ -227,7 +237,7 @@ def disallow(name: str) -> None:
     try:
         described_rights.revoke(api)
         release_suite.disallow(api, progress())
-    finally:  # last, because a server may be under a fault until then
+    finally:  # last, because ZITADEL or Vault may be unreachable until the faults are undone
         tokens.revoke(api, progress())
 
 

@@ -17,6 +17,7 @@ from chaosblink.cli.options import context_option, to_environment
 from chaosblink.platforms import DEFAULT_NAME, TARGET, PlatformError
 
 PLACES = ("local", "kind", "kubernetes")
+"""Where a BlinkChamber can run."""
 _target_option = click.option(
     "--target",
     type=click.Choice(PLACES),
@@ -94,8 +95,10 @@ def _overrides(
     chosen = chart_values.from_options(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
     local = os.environ.get(TARGET, "local") == "local"
+    # Refuse a webhook at `localhost` unless the Alertmanager shares this machine's network. Only root can give a
+    # local server a network namespace of its own.
     host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))
-    if chart_values.is_own_host(host) and not (local and (os.geteuid() or not own_network)):
+    if chart_values.is_own_host(host) and (not local or (os.geteuid() == 0 and own_network)):
         instead = f"http://{network.next_host()}:PORT/" if local else "that of a Service"
         raise PlatformError(
             f"ALERT_WEBHOOK: the Alertmanager has a network of its own, in which {host} is the Alertmanager; "

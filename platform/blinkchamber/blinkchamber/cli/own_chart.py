@@ -38,6 +38,7 @@ _NOT_WITH_A_CHART = {
     "conformance": "--conformance or --no-conformance",
     "include": "--include",
 }
+"""Options of `run` that make no sense with --chart, by the names under which click passes them."""
 
 
 def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -45,10 +46,11 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(command)
     def with_or_without_chart(**choices: Any) -> Any:
-        given = {name: choices.pop(name) for name in (flag[2:].replace("-", "_") for flag in FLAGS)}
-        if given["chart"] is not None:
-            sys.exit(_run(given, choices))
-        if extra := [name for name, value in given.items() if value]:
+        parameters = [flag.removeprefix("--").replace("-", "_") for flag in FLAGS]
+        chart_choices = {name: choices.pop(name) for name in parameters}
+        if chart_choices["chart"] is not None:
+            sys.exit(_run(chart_choices, choices))
+        if extra := [name for name, value in chart_choices.items() if value]:
             raise PlatformError(f"--{extra[0].replace('_', '-')} needs --chart")
         return command(**choices)
 
@@ -57,8 +59,8 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return with_or_without_chart
 
 
-def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
-    """Test the chart and return the exit code. `given` has the values of `FLAGS`, and `choices` all others."""
+def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
+    """Test the chart and return the exit code. `chart_choices` has the values of `FLAGS`, and `choices` all others."""
     from blinkchamber.own_chart.planning import InstallRequest
     from blinkchamber.own_chart.run import run
     from chaosblink.conformance.charts.renderer import Chart
@@ -67,11 +69,16 @@ def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
         raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")
     if run_commands.is_given("target") and os.environ[TARGET] != "kind":
         raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
-    if not given["chart"]:
+    if not chart_choices["chart"]:
         raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")
-    names = {key: given[key] for key in ("release", "namespace", "chart_version") if given[key]}
-    chart = Chart(given["chart"], tuple(map(str, choices["files"])), choices["sets"], choices["texts"], **names)
-    commands = given["before_install"] or "", given["after_vault"] or ""
-    request = InstallRequest(chart, given["manifest"], *commands, given["image"], choices["file"])
-    options, earlier = run_commands.read_choices(choices)
-    return run(request, options, earlier, choices["keep"], progress())
+    names = {key: chart_choices[key] for key in ("release", "namespace", "chart_version") if chart_choices[key]}
+    values_files = tuple(map(str, choices["files"]))
+    chart = Chart(chart_choices["chart"], values_files, choices["sets"], choices["texts"], **names)
+    before_install = chart_choices["before_install"] or ""
+    after_vault = chart_choices["after_vault"] or ""
+    platform_file = choices["file"]
+    request = InstallRequest(
+        chart, chart_choices["manifest"], before_install, after_vault, chart_choices["image"], platform_file
+    )
+    options, earlier_run = run_commands.read_choices(choices)
+    return run(request, options, earlier_run, choices["keep"], progress())

@@ -1,4 +1,8 @@
-"""Commands on a platform: bring it up, inspect it, stop and start servers, remove it."""
+"""Commands on a platform: bring it up, inspect it, stop and start servers, remove it.
+
+A platform is a BlinkChamber, made of local processes or installed in a cluster, and an instance is one of its
+servers. `or_in_cluster` runs the same command in a pod and exits, if the platform is in a cluster.
+"""
 
 from __future__ import annotations
 
@@ -97,13 +101,15 @@ def down(name: str) -> None:
     from blinkchamber.local.bring_up import down as remove
 
     cluster = cluster_life.selected_cluster(name)
-    if creator.current() not in ("", creator.recorded_in(cluster.state if cluster else state_of(name))):
+    this_job = creator.current()  # set only in CI, where a job must not remove another job's platform
+    created_by = creator.recorded_in(cluster.state if cluster else state_of(name))
+    if this_job and this_job != created_by:
         click.echo(f"nothing is removed, because this job has created no platform {name}")
         return
     if cluster:
         cluster.down()
     else:
-        refuse_while_held(own_state(name))
+        refuse_while_held(own_state(name))  # a run may be using it
         remove(name)
     click.echo(f"platform {name} removed")
 
@@ -144,7 +150,9 @@ class Wrapper(click.Command):
         rest = list(words)
         own_options: list[str] = []
         instance: list[str] = []
-        while rest and not (instance and not rest[0].startswith("-")):
+        while rest:
+            if instance and not rest[0].startswith("-"):
+                break  # the other command begins
             word = rest.pop(0)
             if word == "--" and instance:
                 break
@@ -152,7 +160,8 @@ class Wrapper(click.Command):
                 instance = [word]
             elif word != "--":
                 own_options.append(word)
-                if rest and "=" not in word and word not in context.help_option_names:
+                value_follows = "=" not in word and word not in context.help_option_names
+                if rest and value_follows:
                     own_options.append(rest.pop(0))
         return super().parse_args(context, [*own_options, "--", *instance, *rest] if instance else own_options)
 
@@ -188,11 +197,11 @@ def _client_variables(instance: Instance, variables: dict[str, str]) -> dict[str
     return {}
 
 
-def _local(name: str, elsewhere: str) -> LocalTarget:
+def _local(name: str, advice_for_cluster: str) -> LocalTarget:
     """Return a local platform; PlatformError with what to do in a cluster."""
     target = open_target(name)
     if not isinstance(target, LocalTarget):
-        raise PlatformError(elsewhere)
+        raise PlatformError(advice_for_cluster)
     return target
 
 
@@ -212,8 +221,9 @@ def restore_drill(name: str) -> None:
     """
     from blinkchamber.backups.restore_drill import restore_drill as drill
 
-    all_right, target = True, open_target(name)
-    with holding(target):
+    target = open_target(name)
+    all_right = True
+    with holding(target):  # keeps other runs away
         for result in drill(target):
             all_right &= result.right
             written = result.back + result.missing

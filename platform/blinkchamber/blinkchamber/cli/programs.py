@@ -9,6 +9,7 @@ import subprocess
 from chaosblink.system.interrupts import postponed
 
 ENDS_WITHIN_S = 15
+"""Seconds for the program to end after SIGTERM."""
 
 
 def exit_code_of(command: list[str], variables: dict[str, str]) -> int:
@@ -17,16 +18,16 @@ def exit_code_of(command: list[str], variables: dict[str, str]) -> int:
     Only the program reacts to Ctrl-C: psql cancels a query, Locust prints its statistics. When this process is told to
     end, or the terminal closes, the program is told to end first.
     """
-    signal.signal(signal.SIGINT, lambda *_: None)  # the program would inherit SIG_IGN
+    signal.signal(signal.SIGINT, lambda *_: None)  # not SIG_IGN, which the program would inherit
     program = None
     try:
-        with postponed():
+        with postponed():  # an interrupt in here would leave a process that we cannot end
             program = subprocess.Popen(command, env=variables)
         code = program.wait()
-    except KeyboardInterrupt:
+    except KeyboardInterrupt:  # our command line raises it for SIGTERM and SIGHUP too
         if program:
             program.terminate()
             with contextlib.suppress(subprocess.TimeoutExpired):
                 program.wait(ENDS_WITHIN_S)
         raise
-    return code if code >= 0 else 128 - code
+    return code if code >= 0 else 128 - code  # Popen gives -N for signal N, and a shell 128 + N

@@ -35,7 +35,8 @@ def set_up(namespace: str, file: Path | None, yes: bool) -> None:
 
     if not re.fullmatch("[a-z0-9][a-z0-9-]{0,62}", namespace):
         raise PlatformError("--namespace takes a name of lower-case letters, digits and dashes")
-    tell, corrections = partial(click.echo, err=True), read_corrections(file)
+    tell = partial(click.echo, err=True)  # standard output is for the platform file
+    corrections = read_corrections(file)
     api = connect(DEFAULT_NAME)
     servers = SetUp(api, namespace, corrections, tell, own_cluster=False)
     if changes := servers.changes():

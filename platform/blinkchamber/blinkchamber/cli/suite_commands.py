@@ -1,4 +1,8 @@
-"""Commands that test BlinkChamber besides `run`: `conformance`, `soak`, `procedures`, `load`, `hunt`."""
+"""Commands that test BlinkChamber besides `run`: `conformance`, `soak`, `procedures`, `load`, `hunt`.
+
+Commands import what they need only when they run, so that the help appears quickly. `overrides` are the user's --set
+and --values.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +64,8 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
     chosen = {what: number for what, number in (("events", events), ("mails", mails), ("films", films)) if number}
     if len(chosen) > 1:
         raise PlatformError("one kind at a time: --events, --mails or --films")
-    options["what"], options["number"] = next(iter(chosen.items()), ("events", 100_000))
+    what, number = next(iter(chosen.items()), ("events", 100_000))
+    options |= {"what": what, "number": number}
     sys.exit(run_soak(name, progress=progress(), **options))
 
 
@@ -123,8 +128,9 @@ def load(
             raise PlatformError("--workers sets its own load; leave out all options except --mix")
         _load_from_pods(name, workers, mix)
         return
-    chosen = ("--mix", mix, *(("--step-s", str(step_s)) if step_s else ()), *options)
-    or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)
+    step_options = ("--step-s", str(step_s)) if step_s else ()
+    chosen = ("--mix", mix, *step_options, *options)
+    or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)  # returns only for a local platform
     target = open_target(name)
     if find_knee:
         _find_knee(target, step_s or 12.0, mix)
@@ -144,11 +150,12 @@ def _load_from_pods(name: str, workers: str, mix: str) -> None:
 
 
 def _find_knee(target: Target, step_s: float, mix: str) -> None:
+    """Search for the load at which throughput stops growing, and print the result and its report's path."""
     from blinkchamber.load import load_page, measure
     from chaosblink.runs import run_folder
 
     run_folder.check_parent()
-    with holding(target):
+    with holding(target):  # keeps other runs away
         folder = run_folder.place("load")
         file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress())
     click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")

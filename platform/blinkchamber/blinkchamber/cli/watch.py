@@ -1,4 +1,8 @@
-"""`chaosblink watch`: shows roles and login success live while a person tries the platform."""
+"""`chaosblink watch`: shows roles and login success live while a person tries the platform.
+
+Three tasks run side by side: one asks every server for its role, one logs a user in each second, and one shows the
+`Board` on which the other two record their results.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +63,8 @@ class Board:
         if event.kind == "view":
             self._view(name, str(event.data["of"]), str(event.data["sees"]))
             return
-        role, before = str(event.data["role"]) or "no answer", self.roles.get(name)
+        role = str(event.data["role"]) or "no answer"
+        before = self.roles.get(name)
         if role != before:
             self.roles[name], self.since[name] = role, time.monotonic()
             self.say(f"{name} {role}" if before is None else f"{name} {before} -> {role}")
@@ -97,9 +102,8 @@ class Board:
             table.add_column(heading, justify="right" if heading == "for" else "left", min_width=9)
         for name, role in self.roles.items():
             seen = self.views.get(name, {})
-            others = sorted(
-                {f"{group}: {leader}" if len(seen) > 1 else leader for group, leader in seen.items()} - {name}
-            )
+            leaders = {f"{group}: {leader}" if len(seen) > 1 else leader for group, leader in seen.items()}
+            others = sorted(leaders - {name})
             age = f"{time.monotonic() - self.since[name]:.0f} s"
             table.add_row(name, f"[{_colour(role)}]{role}[/]", age, ", ".join(others))
         return table
@@ -109,7 +113,9 @@ UNHEALTHY_ROLES = ("no answer", "sealed", "waiting")
 
 
 def _colour(role: str) -> str:
-    return "red" if role in UNHEALTHY_ROLES else "bold green" if role in LEADING else "default"
+    if role in UNHEALTHY_ROLES:
+        return "red"
+    return "bold green" if role in LEADING else "default"
 
 
 def watch(target: Target, seconds: float | None, console: Console) -> None:
@@ -144,24 +150,31 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
 
 
 def _watches(target: Target, board: Board) -> Watches:
+    """Return the observer, which asks each server for its role and passes the answers to `board.event`."""
     spec = specs.observer(target, target.state, [])
     return Watches(replace(spec, others_hz=ROLES_HZ, patience_ms=PATIENCE_S * 1000), board)
 
 
 async def _logins(target: Target, board: Board) -> None:
     """Start a login every second, even if the last one has not ended."""
-    route, under_way = login_route(target), set()
-    edges, context = turns(route.address), route.trust()
+    route = login_route(target)
+    under_way = set()  # asyncio keeps only weak references to tasks
+    proxy_addresses = turns(route.address)  # each login starts with another one
+    tls_context = route.trust()
     for number, person in enumerate(cycle(people(route))):
-        attempt = Attempt("watch", number, 0, LOGIN_DEADLINE_S)
-        task = asyncio.ensure_future(_login(partial(log_in, route, edges, context, person, attempt), attempt, board))
+        attempt = Attempt(id="watch", due=number, start=0, deadline_s=LOGIN_DEADLINE_S)  # notes the current step
+        task = asyncio.ensure_future(
+            _login(partial(log_in, route, proxy_addresses, tls_context, person, attempt), attempt, board)
+        )
         under_way.add(task)
         task.add_done_callback(under_way.discard)
         await asyncio.sleep(LOGIN_EVERY_S)
 
 
 async def _login(log_one_in: Callable[[], Awaitable[Tokens]], attempt: Attempt, board: Board) -> None:
-    began, ok, why = time.monotonic(), False, ""
+    """Run one login, and record its outcome and duration on the board."""
+    began = time.monotonic()
+    ok, why = False, ""
     try:
         async with asyncio.timeout(LOGIN_DEADLINE_S):
             await log_one_in()

@@ -1,6 +1,9 @@
 """BlinkChamber's components: `ALL` has the class of each kind of server that our chart deploys.
 
 Each class is a `Server` of the engine and a `Deployed`, which adds what is needed to start it on a local platform.
+
+A `Server` can ask its instances for their roles and judge their redundancy. `KNOWN` has the classes that the engine
+and this plug-in register as entry points.
 """
 
 from __future__ import annotations
@@ -15,10 +18,11 @@ from chaosblink.instances import PlatformError
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
 _WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
+"""The classes that `_deployed` has made."""
 
 
 def _deployed(server_class: type[Server]) -> type[Deployed]:
-    """Give a plain `Server` the chart's defaults, with the same class each time."""
+    """Return a class that is also a `Deployed`: the class itself, or else a subclass, which is made only once."""
     if issubclass(server_class, Deployed):
         return server_class
     if server_class not in _WITH_DEFAULTS:

@@ -1,4 +1,8 @@
-"""Backups of PostgreSQL, taken from a dedicated standby that never becomes primary and for which no commit waits."""
+"""Backups of PostgreSQL, taken from a dedicated standby that never becomes primary and for which no commit waits.
+
+A component is one kind of server. To learn the role of an instance, the engine sends it the `question` of its class,
+and passes the reply to `read`. `groups` says how a local platform starts its instances.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from chaosblink.products.postgresql.server import Sql
 from chaosblink.waiting import Timeout, until
 
 PAUSED_S = 15.0
-"""Longer than a backup takes here."""
+"""Seconds to wait for the standby, which is stopped while a backup is taken."""
 
 
 class Backup(Deployed):
@@ -36,7 +40,7 @@ class Backup(Deployed):
         return Answer("active" if reply[0]["standby"] else "")
 
     def version(self) -> str:
-        """The standby's answer; it is stopped for a second during a backup."""
+        """Return the standby's version, and wait for it if a backup has stopped it just now."""
         with suppress(Timeout):
             until(lambda: any(map(self.version_of, self.instances())), PAUSED_S, "the backups' standby answers")
         return super().version()

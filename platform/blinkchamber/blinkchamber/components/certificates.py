@@ -1,4 +1,8 @@
-"""Renews all certificates through Vault's PKI."""
+"""Describes the server that renews all certificates through Vault's PKI (its code is in servers/certificates.py).
+
+`question` is the request with which the engine checks that it is alive. `groups` says how a local platform starts
+it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Asks a server for its time."""
+"""Asks a server for its time, which proves that the fault `clock-jump` has taken effect.
+
+Each function takes the product's usual client: hvac, psycopg or redis-py.
+"""
 
 from __future__ import annotations
 

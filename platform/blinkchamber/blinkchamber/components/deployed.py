@@ -3,6 +3,10 @@
 A local platform runs the chart's start scripts as plain processes. For that, a component declares its groups of
 instances, its secrets and the variables of its script. The values are those of the chart, and the edge is the HAProxy
 in front of all servers.
+
+A component is one kind of server, and an instance is one process of it. `Server`, the engine's base class, learns an
+instance's role by sending it the class's `question`. `working` lists the healthy roles, and `leading` is the
+leader's.
 """
 
 from __future__ import annotations
@@ -18,21 +22,21 @@ from chaosblink.instances import Instance, Service, Services
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """A group of like instances, named `stem` plus an ordinal. Locally, their last octets start at `first`."""
+    """Instances that are started alike, named `stem`-0, `stem`-1 and so on."""
 
     stem: str
     first: int = 0
-    """0: the layout chooses."""
+    """The last octet of the first instance's address on a local platform; 0 takes any free one."""
     replicas: str = ""
     """Dotted key of the number of instances in the values; empty: the component's entry in `servers` has it."""
     env: str = ""
-    """Dotted key of the environment in the values; empty: likewise."""
+    """Dotted key of the environment in the values; empty: the entry in `servers` has it."""
     secrets: tuple[str, ...] = ()
     """Files that the start script finds in $SECRETS."""
     user: str = ""
     """System user the start script drops to when it starts as root; empty: the calling user."""
     room: int = 10
-    """The number of consecutive addresses from `first` on; further ones are 100 above."""
+    """How many instances get consecutive addresses from `first` on; the octets of further ones are 100 higher."""
     databases: str = ""
     """Dotted key of a list of databases in the values: it also gets their passwords (`NAME-password`)."""
 
@@ -63,7 +67,7 @@ class LocalPlan(Protocol):
         """Return `name=address name=address` for the instances whose names start with `stem`."""
 
     def redis_set(self, number: int) -> list[Instance]:
-        """Return the servers of a Redis set, counted from 1."""
+        """Return the servers of a Redis set, which is a master with its replicas. Sets are counted from 1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +88,7 @@ class _Account(Service):
 
 
 class Deployed(Server):
-    """A component of the chart. If it has no `settings` or `secrets`, its question names the secret that it needs."""
+    """A component of the chart. Subclasses set the attributes below."""
 
     name = ""
     groups: tuple[Group, ...] = ()
@@ -94,9 +98,9 @@ class Deployed(Server):
     uses_edge: bool = False
     """Whether its start script gets the addresses of PostgreSQL, Redis and Vault behind the edge."""
     settings: ClassVar[Mapping[str, str]] = {}
-    """Its settings in the platform's description, as a platform file would give them."""
+    """The settings of its clients, such as the user's name, with the keys of a platform file."""
     secrets: ClassVar[Mapping[str, str]] = {}
-    """The platform's secret for each value of its account."""
+    """Its clients' credentials: the name of the platform's secret for each key, such as `password`."""
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()

@@ -1,4 +1,8 @@
-"""Edge: HAProxy, the one TLS entrance in front of identity and Vault, and the way to PgPool and Redis."""
+"""Edge: HAProxy, the one TLS entrance in front of identity and Vault, and the way to PgPool and Redis.
+
+`question` is the request with which the engine checks that an instance is alive, and `groups` says how a local
+platform starts them. `follow_ms` and `leave_ms` tell other components how much the edge adds to their failovers.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ if TYPE_CHECKING:
 
     from chaosblink.platforms import Target
 else:
-    httpx = Library("httpx")
+    httpx = Library("httpx")  # imported at its first use
 
 METRICS_PORT = 8404
 HOST = "identity.blinkchamber.test"
@@ -25,7 +29,11 @@ class Edge(Deployed):
 
     name = "edge"
     port = 443
-    groups = (Group("edge", 10, "edge.replicaCount", "edge.env", ("redis-password",), "haproxy"),)
+    groups = (
+        Group(
+            "edge", first=10, replicas="edge.replicaCount", env="edge.env", secrets=("redis-password",), user="haproxy"
+        ),
+    )
     question = Http("/debug/healthz", HOST)
     certificate = (HOST, "vault.blinkchamber.test", "app.blinkchamber.test", "edge.ingress.svc.cluster.local")
 
@@ -87,10 +95,11 @@ def _checks(target: Target) -> dict[str, float]:
         return {}
     file = target.state / "files" / "edge" / "haproxy.cfg"
     try:
-        line = re.search(r"^\s*default-server (.*)$", file.read_text(), re.MULTILINE)
+        default_server = re.search(r"^\s*default-server (.*)$", file.read_text(), re.MULTILINE)
     except OSError as error:
         raise PlatformError(f"the edge's configuration cannot be read: {error}") from None
-    settings = re.findall(r"(inter|fastinter|downinter|fall|rise) (\d+)(ms|s)?", line[1] if line else "")
+    options = default_server[1] if default_server else ""  # such as `check inter 1s fastinter 200ms fall 2`
+    settings = re.findall(r"(inter|fastinter|downinter|fall|rise) (\d+)(ms|s)?", options)
     checks = {name: float(number) * (1000 if unit == "s" else 1) for name, number, unit in settings}
     if missing := {"inter", "fastinter", "downinter", "fall", "rise"} - set(checks):
         raise PlatformError(f"the edge's default-server line does not set {', '.join(sorted(missing))}")

@@ -1,6 +1,10 @@
 """The event relay, with one active instance and standbys, and the consumer that empties its lists.
 
 The relay copies identity events from PostgreSQL to lists in Redis. Only the instance that holds the lease is active.
+
+A component is one kind of server. To learn the role of an instance, the engine sends it the `question` of its class,
+and passes the reply to `read`. `groups` says how a local platform starts them, and a `Bound` is the longest delay
+that their settings allow.
 """
 
 from __future__ import annotations
@@ -28,18 +32,18 @@ class Eventrelay(Deployed):
     groups = (
         Group(
             "eventrelay",
-            90,
-            "eventrelay.replicaCount",
-            "eventrelay.env",
-            ("zitadel-password", "redis-password"),
+            first=90,
+            replicas="eventrelay.replicaCount",
+            env="eventrelay.env",
+            secrets=("zitadel-password", "redis-password"),
             room=5,
         ),
         Group(
             "eventconsumer",
-            95,
-            "eventrelay.consumer.replicaCount",
-            "eventrelay.env",
-            ("chaos-password", "redis-password"),
+            first=95,
+            replicas="eventrelay.consumer.replicaCount",
+            env="eventrelay.env",
+            secrets=("chaos-password", "redis-password"),
         ),
     )
     question = Http("/status")
@@ -65,11 +69,12 @@ class Eventrelay(Deployed):
         """One relay is active, every other stands by, and every consumer works."""
         roles = self.roles()
         active = [name for name, role in roles.items() if role == "active"]
-        if (why := self.why_not_redundant(roles)) or len(active) != 1:
+        why = self.why_not_redundant(roles)
+        if why or len(active) != 1:
             return Redundancy(False, why or f"active: {', '.join(active) or 'none'}")
         consumers = sum(role == CONSUMER for role in roles.values())
-        others = len(roles) - consumers - 1
-        return Redundancy(True, f"{active[0]} active, {others} standing by, {consumers} consuming")
+        standbys = len(roles) - consumers - 1
+        return Redundancy(True, f"{active[0]} active, {standbys} standing by, {consumers} consuming")
 
     def bound(self) -> Bound:
         """The longest delay of an event when a relay or consumer dies, computed from the instances' live settings.
@@ -82,13 +87,13 @@ class Eventrelay(Deployed):
         if silent or not settings_by_name:
             culprits = ", ".join(silent) or "no event relay"
             raise PlatformError(f"{culprits} did not report its settings: the bound is unknown")
-        names = ("lease_ms", "ask_ms", "poll_ms", "batch_ms")
+        names = ("lease_ms", "ask_ms", "poll_ms", "batch_ms")  # `ask_ms`: how often a standby checks the lease
         live = {
             name: max(float(settings[name]) for settings in settings_by_name.values() if settings) for name in names
         }
-        away = max(live["lease_ms"] + live["ask_ms"], RESTART_MS)
+        takeover_ms = max(live["lease_ms"] + live["ask_ms"], RESTART_MS)
         return Bound(
-            away + live["batch_ms"] + 2 * live["poll_ms"] + DELIVERY_MS,
+            takeover_ms + live["batch_ms"] + 2 * live["poll_ms"] + DELIVERY_MS,
             "max(lease + standby's lease check interval, restart) + batch timeout "
             "+ poll intervals of relay and consumer + delivery",
             {**live, "restart_ms": RESTART_MS, "delivery_ms": DELIVERY_MS},

@@ -2,6 +2,8 @@
 
 Identity is the login service, and the edge is the HAProxy in front of it. The stand-in is our own small program with
 ZITADEL's API.
+
+`groups` says how a local platform starts the instances, and `variables` are for their start script.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from chaosblink.products.identity import server
 if TYPE_CHECKING:
     import httpx
 else:
-    httpx = Library("httpx")
+    httpx = Library("httpx")  # imported at its first use
 
 HOST = server.HOST
 
@@ -38,9 +40,9 @@ def is_stand_in(values: dict[str, Any]) -> bool:
 
 
 class Identity(server.Identity, Deployed):
-    """It answers 412 while its database is unavailable."""
+    """The engine's class for an identity server, with what our chart adds."""
 
-    groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)
+    groups = (Group("identity", first=20, replicas="zitadel.replicaCount", env="zitadel.env"),)
     uses_edge = True
 
     @classmethod
@@ -53,7 +55,8 @@ class Identity(server.Identity, Deployed):
         """An HTTP client through the edge, or of one node."""
         from chaosblink.components import https  # httpx is slow to import
 
-        if instance and not os.environ.get(TRUSTED_CA):
+        nodes_use_tls = bool(os.environ.get(TRUSTED_CA))
+        if instance and not nodes_use_tls:
             plain = https.plain(instance.address, instance.port)
             plain.headers["Host"] = HOST  # ZITADEL finds its instance by it
             return plain
@@ -61,7 +64,7 @@ class Identity(server.Identity, Deployed):
         return https.client(self.target, *address, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
-        """Read from its metrics. The stand-in must never be mistaken for it."""
+        """Return the version from an instance's metrics. For the stand-in, say clearly that it is not ZITADEL."""
         try:
             with self.client(instance) as client:
                 metrics = client.get("/debug/metrics").raise_for_status().text
@@ -75,5 +78,5 @@ class Identity(server.Identity, Deployed):
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""
-        leaves = edge.leave_ms(self.target)
-        return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})
+        leave_ms = edge.leave_ms(self.target)
+        return Bound(leave_ms, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leave_ms})

@@ -1,4 +1,9 @@
-"""The servers of mail: nginx in front, Postfix, Dovecot and the webmail."""
+"""The servers of mail: nginx in front, Postfix, Dovecot and the webmail.
+
+A component is one kind of server. To learn the role of an instance, the engine sends it the `question` of its class,
+and passes the reply to `read`. `groups` says how a local platform starts them. `store_behind` names the server whose
+data the clients check when this one gets a fault.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +16,7 @@ from chaosblink.instances import Instance
 
 HOST = "mail.blinkchamber.test"
 SUBMISSION, STARTTLS, IMAP, POP3 = 465, 587, 993, 995
-"""Its other ports."""
+"""The fronts' ports for mail programs."""
 
 
 class Mailfront(Deployed):
@@ -33,10 +38,11 @@ class _BehindFronts(Deployed):
     """A mail server whose greeting shows that it works."""
 
     greeting: bytes
+    """The beginning of what it sends on a new connection."""
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Tell the start script the networks that may report a client's address and the logged-in user."""
+        """Tell the start script the fronts' addresses. Only they may report a client's address and user."""
         return {"MAIL_FRONTS": " ".join(front.address for front in layout.instances("mailfront"))}
 
     @classmethod
@@ -52,8 +58,8 @@ class Dovecot(_BehindFronts):
     port = 143
     groups = (Group("dovecot", user="mail"),)
     greeting = b"* OK "
-    intervals: ClassVar = {"fresh": 250, "read": 400, "webmail": 400}
-    deadline_ms = 5000  # a mail needs a login
+    intervals: ClassVar = {"fresh": 250, "read": 400, "webmail": 400}  # ms between the operations of each test client
+    deadline_ms = 5000  # each mail needs a login, which is slow
 
 
 class Postfix(_BehindFronts):
@@ -71,13 +77,14 @@ BEGIN_REQUEST, PARAMS, STDIN = 1, 4, 5
 
 
 def _record(record_type: int, content: bytes = b"") -> bytes:
-    return struct.pack(">BBHHBB", 1, record_type, 1, len(content), 0, 0) + content
+    version, request_id, padding, reserved = 1, 1, 0, 0
+    return struct.pack(">BBHHBB", version, record_type, request_id, len(content), padding, reserved) + content
 
 
 def _request(**parameters: str) -> bytes:
     """Return the bytes of a FastCGI request without a body."""
     pairs = b"".join(bytes([len(name), len(text)]) + name.encode() + text.encode() for name, text in parameters.items())
-    responder = struct.pack(">HB5x", 1, 0)
+    responder = struct.pack(">HB5x", 1, 0)  # the role "responder", and no flags
     return _record(BEGIN_REQUEST, responder) + _record(PARAMS, pairs) + _record(PARAMS) + _record(STDIN)
 
 

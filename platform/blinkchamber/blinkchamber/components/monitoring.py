@@ -1,4 +1,9 @@
-"""The servers of monitoring: Prometheus, Alertmanager, the receiver of alerts and the canary."""
+"""The servers of monitoring: Prometheus, Alertmanager, the receiver of alerts and the canary.
+
+A component is one kind of server. To learn the role of an instance, the engine sends it the `question` of its class,
+and passes the reply to `read`. `variables` are for the start script on a local platform, where `namespaces` says
+whether each instance has a network namespace of its own.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from chaosblink.instances import Instance, PlatformError
 if TYPE_CHECKING:
     import httpx
 else:
-    httpx = Library("httpx")
+    httpx = Library("httpx")  # imported at its first use
 
 
 class Prometheus(Deployed):
@@ -38,8 +43,9 @@ class Prometheus(Deployed):
         Uses the first instance that answers; PlatformError when none does, or the expression is wrong.
         """
         path = "/api/v1/query_range" if window else "/api/v1/query"
+        candidates = [instance] if instance else self.instances()
         why = "there is none"
-        for each in [instance] if instance else self.instances():
+        for each in candidates:
             try:
                 with self.client(each) as client:
                     answer = client.get(path, params={"query": expression, **window}).json()
@@ -66,11 +72,13 @@ class Alertmanager(Deployed):
 
     def redundant(self) -> Redundancy:
         """Every instance answers and knows every other."""
-        if not (redundancy := super().redundant()).ok:
+        redundancy = super().redundant()
+        if not redundancy.ok:
             return redundancy
-        known = {each.name: len(self.peers(each)) for each in self.instances()}
-        alone = [f"{name} knows {number} of {len(known)}" for name, number in known.items() if number != len(known)]
-        return Redundancy(False, "; ".join(alone)) if alone else redundancy
+        peer_counts = {each.name: len(self.peers(each)) for each in self.instances()}
+        total = len(peer_counts)
+        problems = [f"{name} knows {count} of {total}" for name, count in peer_counts.items() if count != total]
+        return Redundancy(False, "; ".join(problems)) if problems else redundancy
 
     def peers(self, instance: Instance) -> list[dict[str, Any]]:
         """Return the peers that an instance knows, including itself."""
@@ -79,11 +87,11 @@ class Alertmanager(Deployed):
 
 
 class Receiver(Deployed):
-    """Records which alerts arrived, and when."""
+    """The webhook to which Alertmanager sends alerts. It records each one with its time of arrival."""
 
     name = "receiver"
     port = 9099
-    question = Http("/?since=1e12")
+    question = Http("/?since=1e12")  # a time in the far future, so that the reply lists no alerts
 
     def alerts(self, since: float) -> list[dict[str, Any]]:
         """Return the alerts since `since` (Unix time), in order: at, status, alert, instance, severity, component."""
@@ -105,5 +113,5 @@ class Canary(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Tell the start script where the edge listens."""
+        """Tell the start script the port of the edge, the HAProxy through which it logs in."""
         return {"EDGE_PORT": str(layout.edges[0].port)}

@@ -2,6 +2,9 @@
 
 Beside each PgPool runs its follower, our script that restarts PgPool when the primary changes. The edge is the HAProxy
 in front of all servers.
+
+A component is one kind of server. To learn the role of an instance, the engine sends it the `question` of its class,
+and passes the reply to `read`. `groups` says how a local platform starts them.
 """
 
 from __future__ import annotations
@@ -30,15 +33,15 @@ class Pgpool(Deployed):
     name = "pgpool"
     title = "PgPool"
     port = 5432
-    store_behind = "postgresql"
+    store_behind = "postgresql"  # a fault on PgPool is judged by PostgreSQL's clients
     groups = (
         Group(
             "pgpool",
-            50,
-            "postgresql-ha.pgpool.replicaCount",
-            "postgresql-ha.pgpool.env",
-            PASSWORDS,
-            "postgres",
+            first=50,
+            replicas="postgresql-ha.pgpool.replicaCount",
+            env="postgresql-ha.pgpool.env",
+            secrets=PASSWORDS,
+            user="postgres",
             databases=DATABASES,
         ),
     )
@@ -62,7 +65,8 @@ class Pgpool(Deployed):
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, known: Known) -> Answer:
         """Report the backend that PgPool considers primary and up."""
         up = [node["hostname"] for node in reply if node["role"] == "primary" and node["status"] == "up"]
-        return Answer("active", {"postgresql": known.name_of("postgresql", up[0]) if up else ""})
+        primary = known.name_of("postgresql", up[0]) if up else ""  # the instance's name for that host
+        return Answer("active", {"postgresql": primary})
 
     def healthy(self, instance: Instance) -> bool:
         """Whether it answers and has exactly one primary that is up."""
@@ -84,10 +88,10 @@ class Pgpool(Deployed):
         return Redundancy(True, f"{len(self.instances())} answer and follow {primaries[0]}")
 
     def hanging(self) -> list[str]:
-        """Check each PgPool's follower by the time of its last query to the primary."""
-        servers = [each for each in self._postgresql.instances() if self._postgresql.role(each) == "primary"]
-        followers = {f"{instance.name}-follower": 1 for instance in self.instances()}
-        return [why for primary in servers for why in self._postgresql.silent(primary, followers)]
+        """Return a line for each follower that hangs, which shows in the time of its last query to the primary."""
+        primaries = [each for each in self._postgresql.instances() if self._postgresql.role(each) == "primary"]
+        expected_sessions = {f"{instance.name}-follower": 1 for instance in self.instances()}
+        return [why for primary in primaries for why in self._postgresql.silent(primary, expected_sessions)]
 
     def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
         """A connection as user `chaos`, through the edge or to one PgPool."""

@@ -2,6 +2,9 @@
 
 The guard is our script beside each server. It promotes a standby if repmgrd has given up its election. PgPool's
 follower is another script, which restarts PgPool when the primary changes.
+
+This class adds our chart's details to the engine's. `groups` says how a local platform starts the servers. A `Bound`
+is the longest outage that the live settings allow, and a `Wait` is one step of it, for the report.
 """
 
 from __future__ import annotations
@@ -20,11 +23,12 @@ from chaosblink.products.postgresql import server
 if TYPE_CHECKING:
     import psycopg
 else:
-    psycopg = Library("psycopg")
+    psycopg = Library("psycopg")  # imported at its first use
 
 PASSWORDS = ("postgres-password", "pgpool-password", "zitadel-password", "chaos-password")
 """The passwords of the users who log in through PgPool, apart from the applications' users."""
 DATABASES = "postgresql-ha.databases"
+"""The key of the applications' databases in the chart's values."""
 GUARD_MS = 1000.0
 """The guard of a standby checks once a second whether there is a primary."""
 PGPOOL_MS = 1500.0
@@ -33,9 +37,9 @@ has started with it; 0.6 s on an idle machine."""
 ATTACH_MS = 1500.0
 """Time until a standby streams from the new primary: repmgrd's interval and `wal_retrieve_retry_interval`."""
 SILENT_S = 10.0
-"""Each helper queries its server at least once a second, or every few seconds on a busy machine."""
+"""Seconds without a query after which repmgrd, the guard or a follower counts as hung. They query once a second."""
 
-HEARD = """
+ACTIVE_SESSIONS = """
 SELECT application_name, count(*) FROM pg_stat_activity
 WHERE state_change > clock_timestamp() - make_interval(secs => %s) GROUP BY 1
 """
@@ -48,20 +52,22 @@ class Postgresql(server.Postgresql, Deployed):
     groups = (
         Group(
             "postgresql",
-            40,
-            "postgresql-ha.postgresql.replicaCount",
-            "postgresql-ha.postgresql.env",
-            (*PASSWORDS, "repmgr-password"),
-            "postgres",
+            first=40,
+            replicas="postgresql-ha.postgresql.replicaCount",
+            env="postgresql-ha.postgresql.env",
+            secrets=(*PASSWORDS, "repmgr-password"),
+            user="postgres",
             databases=DATABASES,
         ),
     )
     settings: ClassVar = {"username": "chaos", "dbname": "chaos", "admin_dbname": "postgres", "standbys": "synchronous"}
     secrets: ClassVar = {"password": "chaos-password", "admin_password": "postgres-password"}
+    # The conformance rules that do not apply, with the reason.
     rules_off: ClassVar = {
         f"postgresql-understood/{name}": "It is the chart's own script, which every failover experiment runs."
         for name in ("promote_command", "follow_command")
     }
+    # Patterns of the log lines that show each stage of a failover.
     stages: ClassVar = server.Postgresql.stages | {
         PROMOTING: (": promoting$",),
         REJOINING: ("{old}: (rewinding to|cloning from)",),
@@ -76,21 +82,23 @@ class Postgresql(server.Postgresql, Deployed):
         }
 
     def hanging(self) -> list[str]:
-        """Check repmgrd and the guard beside each server; every repmgrd also queries the primary."""
+        """Return a line for each repmgrd or guard that has stopped querying its server."""
         roles = self.roles()
-        repmgrds = {name: len(roles) if role == self.leading else 1 for name, role in roles.items()}
-        return [
-            why for each in self.instances() for why in self.silent(each, {"repmgr": repmgrds[each.name], "guard": 1})
-        ]
+        problems = []
+        for instance in self.instances():
+            # Each repmgrd has a session on its own server, and one on the primary.
+            repmgrds = len(roles) if roles[instance.name] == self.leading else 1
+            problems += self.silent(instance, {"repmgr": repmgrds, "guard": 1})
+        return problems
 
     def silent(self, instance: Instance, expected: dict[str, int]) -> list[str]:
-        """Return a line for each name that has fewer recently active sessions on a server than expected."""
+        """Return a line for each application that has fewer recently active sessions on a server than `expected`."""
         try:
             with self.administrator(instance) as connection:
-                heard = dict(connection.execute(HEARD, (SILENT_S,)).fetchall())
+                active_sessions = dict(connection.execute(ACTIVE_SESSIONS, (SILENT_S,)).fetchall())
         except psycopg.Error:
             return []  # a server that does not answer is reported separately
-        silent = [name for name, number in expected.items() if heard.get(name, 0) < number]
+        silent = [name for name, number in expected.items() if active_sessions.get(name, 0) < number]
         return [f"{instance.name} has not heard from its {name} for {SILENT_S:g} s" for name in silent]
 
     def bound(self) -> Bound:
@@ -102,7 +110,7 @@ class Postgresql(server.Postgresql, Deployed):
         return guarded.plus("PgPool restart with the new primary", pgpool_ms=PGPOOL_MS)
 
     def _waits_of_service(self) -> list[Wait]:
-        """PgPool's health checks decide nothing here: its follower waits for a commit, and then restarts it."""
+        """Return the steps from a promotion to the first write, each with its least and most milliseconds."""
         return [
             Wait(WRITES, 0, ATTACH_MS, "A commit waits until a standby follows the new primary"),
             Wait(PROXY, 0, PGPOOL_MS, "PgPool restarts with each new primary", proxy="PgPool"),
@@ -112,8 +120,9 @@ class Postgresql(server.Postgresql, Deployed):
 def pg_bin() -> str:
     """Return the directory of the newest installed PostgreSQL that has repmgr; empty when there is none."""
     servers = Path("/usr/lib/postgresql")
-    folders = sorted((p.parent for p in servers.glob("*/bin/repmgr")), key=lambda p: float(p.parent.name))
+    folders = [program.parent for program in servers.glob("*/bin/repmgr")]
+    folders.sort(key=lambda folder: float(folder.parent.name))  # by version
     if folders:
         return str(folders[-1])
-    beside_path = shutil.which("repmgr")
-    return str(Path(beside_path).parent) if beside_path else ""
+    on_path = shutil.which("repmgr")
+    return str(Path(on_path).parent) if on_path else ""

@@ -2,6 +2,9 @@
 
 A master takes writes only while it has a lease, which a majority of the Sentinels grants. The edge is the HAProxy in
 front of all servers.
+
+These classes add our chart's details to the engine's. `groups` says how a local platform starts the servers. A
+server's `ordinal` is the number of its set, counted from 0.
 """
 
 from __future__ import annotations
@@ -27,24 +30,41 @@ def sentinels_have_password(values: dict[str, Any]) -> bool:
 
 
 class Redis(server.Redis, Deployed):
-    """Its one password allows every command."""
+    """The Redis servers. One password allows every command on them."""
 
     groups = (
-        Group("redis-master", 60, "redis.master.replicaCount", "redis.env", ("redis-password",), "redis"),
-        Group("redis-replica", 70, "redis.replica.replicaCount", "redis.env", ("redis-password",), "redis"),
+        Group(
+            "redis-master",
+            first=60,
+            replicas="redis.master.replicaCount",
+            env="redis.env",
+            secrets=("redis-password",),
+            user="redis",
+        ),
+        Group(
+            "redis-replica",
+            first=70,
+            replicas="redis.replica.replicaCount",
+            env="redis.env",
+            secrets=("redis-password",),
+            user="redis",
+        ),
     )
     settings: ClassVar = {"administrator": "yes"}
     secrets: ClassVar = {"password": "redis-password"}
+    # The conformance rules that do not apply, with the reason.
     rules_off: ClassVar = {"redis-spare-replica": "A master without a replica writes under the Sentinels' lease."}
+    # What a failover takes beyond the Sentinels' own work, and its name in the report.
     rejoin_ms = REJOIN_MS
     _waits_for = "the new master's lease"
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Tell the start script its set and the Sentinels."""
+        set_number = instance.ordinal + 1
         return {
-            "SET": str(instance.ordinal + 1),
-            "PEERS": " ".join(f"{i.name}={i.address}" for i in layout.redis_set(instance.ordinal + 1)),
+            "SET": str(set_number),
+            "PEERS": " ".join(f"{peer.name}={peer.address}" for peer in layout.redis_set(set_number)),
             "SENTINELS": layout.listed("sentinel"),
             "INITIAL_ROLE": "master" if instance.name.startswith("redis-master") else "replica",
         }
@@ -54,7 +74,10 @@ class Redis(server.Redis, Deployed):
         return super().client(instance) if instance else self.client_at(*self.target.endpoint("redis-master"))
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
-        """Each replica must also accept a promotion, which it refuses until it has the writes that it missed."""
+        """Check the replication of each master to its replicas (`led`), and that each replica could be promoted.
+
+        Our start script makes a replica refuse a promotion, through an ACL, until it has the writes that it missed.
+        """
         findings = super().replication(led)
         if findings.troubles:
             return findings
@@ -73,7 +96,16 @@ class Redis(server.Redis, Deployed):
 class Sentinel(server.Sentinel, Deployed):
     """They watch every set. With `redis.sentinel.auth`, they require Redis's password."""
 
-    groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
+    groups = (
+        Group(
+            "sentinel",
+            first=80,
+            replicas="redis.sentinel.replicaCount",
+            env="redis.sentinel.env",
+            secrets=("redis-password",),
+            user="redis",
+        ),
+    )
     secrets: ClassVar = Redis.secrets
 
     def services(self) -> Services:
@@ -83,5 +115,5 @@ class Sentinel(server.Sentinel, Deployed):
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Tell the start script the initial master of each set."""
-        masters = [i for i in layout.instances("redis") if i.name.startswith("redis-master")]
-        return {"MASTERS": " ".join(f"set-{i.ordinal + 1}={i.address}" for i in masters)}
+        masters = [each for each in layout.instances("redis") if each.name.startswith("redis-master")]
+        return {"MASTERS": " ".join(f"set-{each.ordinal + 1}={each.address}" for each in masters)}

@@ -1,4 +1,10 @@
-"""The Longhorn stand-in, which mirrors one volume to all replicas, and the file service that mounts it."""
+"""The Longhorn stand-in, which mirrors one volume to all replicas, and the file service that mounts it.
+
+Longhorn is replicated block storage for Kubernetes; a local platform runs our small imitation of it. A component is
+one kind of server. To learn the role of an instance, the engine sends it the `question` of its class, and passes the
+reply to `read`. `store_behind` names the server whose clients judge a fault on this one, and a `Bound` is the
+longest outage that the settings allow.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +27,7 @@ class Volume(Deployed):
     title = "volume (Longhorn stand-in)"
     port = 9501
     store_behind = "videoapp"
-    groups = (Group("volume"),)  # only root can cut the connection of a hung replica
+    groups = (Group("volume"),)  # no `user`: it stays root, to cut the connection of a hung replica
     question = Http("/status")
 
     @classmethod
@@ -40,7 +46,7 @@ class Volume(Deployed):
         return {name: state for reply in replies if reply for name, state in json.loads(reply.body)["replicas"].items()}
 
     def redundant(self) -> Redundancy:
-        """Every replica has every write. In a cluster, files are on its StorageClass instead."""
+        """Check that every replica has every write. A cluster uses its own StorageClass instead."""
         if self.target.kind != "local":
             return Redundancy(True, "not deployed: the cluster has its own volumes")
         states = self.states()
@@ -85,7 +91,7 @@ class Fileservice(Deployed):
     title = "file service"
     port = 8081
     store_behind = "videoapp"
-    groups = (Group("fileservice"),)  # only root can mount
+    groups = (Group("fileservice"),)  # no `user`: it stays root, to mount the volume
     question = Http("/")
 
     @classmethod
@@ -99,5 +105,5 @@ class Fileservice(Deployed):
         return Answer("active" if reply.status == 401 else "")
 
     def bound(self) -> Bound:
-        """There is only one instance, which has to return."""
+        """Return the time for a restart, because there is only one instance."""
         return Bound(REMOUNT_MS, "restart + check of the file system + mount", {"remount_ms": REMOUNT_MS})

@@ -1,6 +1,9 @@
 """OpenBao or Vault as the chart runs it, behind the edge.
 
 The edge is the HAProxy in front of all servers. A bound is the longest outage that the live settings allow.
+
+This class adds our chart's details to the engine's. `groups` says how a local platform starts the servers, and
+`rules_off` lists the conformance rules that do not apply.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ if TYPE_CHECKING:
 
     from chaosblink.platforms import Target
 else:
-    hvac = Library("hvac")
+    hvac = Library("hvac")  # imported at its first use
 
 HOST = server.HOST
 TAKEOVER_MS = 1000.0
@@ -34,9 +37,9 @@ def is_hashicorp(values: dict[str, Any]) -> bool:
 
 
 class Vault(server.Vault, Deployed):
-    """Its voters are queried with the role `chaos`."""
+    """The Vault servers. The suite logs in with the AppRole `chaos`."""
 
-    groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
+    groups = (Group("vault", first=30, replicas="vault.server.ha.replicas", env="vault.env", secrets=("seal-key",)),)
     certificate = (HOST,)
     rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
     settings: ClassVar = {"host": HOST}
@@ -56,7 +59,8 @@ class Vault(server.Vault, Deployed):
         from chaosblink.components import https  # httpx is slow to import
 
         address, port = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
-        # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
+        # The token and the certificate are empty, not None: for None, hvac would take the user's own from the
+        # environment or from ~/.vault-token.
         client = hvac.Client(
             f"https://{authority(address, port)}",
             token="",
@@ -66,11 +70,11 @@ class Vault(server.Vault, Deployed):
         )
         client.session.trust_env = False
         client.session.headers["Host"] = HOST
-        client.session.mount("https://", https.Named(HOST))
+        client.session.mount("https://", https.Named(HOST))  # checks the certificate for HOST, not for the address
         return client
 
     def version(self) -> str:
-        """With the product's name, unless another chart has installed it."""
+        """Return the version with the product's name; without it if another chart has installed Vault."""
         values = self.target.settings
         if not self.instances() or not values.get("vault", {}).get("enabled", True):
             return super().version()
@@ -81,7 +85,8 @@ class Vault(server.Vault, Deployed):
 
         It needs the servers' logs. Source of the random range: hashicorp/raft, `randomTimeout`.
         """
-        heartbeat, election = (_raft_timeout(self.target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
+        heartbeat = _raft_timeout(self.target, "HeartbeatTimeout")
+        election = _raft_timeout(self.target, "ElectionTimeout")
         return Bound(
             2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
             "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
@@ -89,26 +94,28 @@ class Vault(server.Vault, Deployed):
         ).plus("edge check", edge_ms=edge.follow_ms(self.target))
 
     def waits(self) -> list[Wait]:
-        """Read Raft's timeout from the logs, because the role `chaos` may not read the configuration."""
+        """Return the steps of a failover for the report, from the logs: `chaos` may not read the settings."""
         follow_ms = edge.follow_ms(self.target)
-        says = f"The new leader loads its data, and the edge takes up to {follow_ms / 1000:g} s to notice it"
-        follows = Wait(PROXY, 0, TAKEOVER_MS + follow_ms, says, proxy="the edge")
-        raft = server.raft_wait(_raft_timeout(self.target, "HeartbeatTimeout"))
-        return [raft] if follow_ms == edge.NEVER_MS else [raft, follows]
+        explanation = f"The new leader loads its data, and the edge takes up to {follow_ms / 1000:g} s to notice it"
+        edge_wait = Wait(PROXY, 0, TAKEOVER_MS + follow_ms, explanation, proxy="the edge")
+        raft_wait = server.raft_wait(_raft_timeout(self.target, "HeartbeatTimeout"))
+        edge_has_checks = follow_ms != edge.NEVER_MS
+        return [raft_wait, edge_wait] if edge_has_checks else [raft_wait]
 
 
 def _raft_timeout(target: Target, name: str) -> float:
-    """Return the slowest live setting in ms, from what each server logged (in ns) when it last set up Raft.
+    """Return a Raft timeout in ms: the longest that any server has logged when it last set up Raft.
 
-    Heartbeat and election timeout are twice the leader lease (raft's DefaultConfig, all scaled by one multiplier), but
-    a server starts with three times that and returns to it by itself after two heartbeat timeouts, or as soon as it is
-    candidate or leader (OpenBao, physical/raft/raft.go, `initialTimeoutMultiplier`); it logs only the first.
+    Heartbeat and election timeout are normally twice the leader lease (raft's DefaultConfig). A server starts with
+    three times those timeouts, and logs only these. It returns to the normal ones after two heartbeat timeouts, or
+    when it becomes candidate or leader (OpenBao, physical/raft/raft.go, `initialTimeoutMultiplier`).
     """
     timeouts_ms = []
     for instance in target.instances("vault"):
         logged = re.findall(rf"creating Raft:.*?{name}:(\d+).*?LeaderLeaseTimeout:(\d+)", target.log(instance))
         if not logged:
             raise PlatformError(f"{instance.name} has not logged its Raft {name}: the outage bound is unknown")
-        timeout, lease = (int(number) for number in logged[-1])
-        timeouts_ms.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
+        timeout_ns, lease_ns = (int(number) for number in logged[-1])
+        is_tripled = timeout_ns == 3 * 2 * lease_ns
+        timeouts_ms.append((timeout_ns / 3 if is_tripled else timeout_ns) / 1e6)
     return max(timeouts_ms)

@@ -1,4 +1,9 @@
-"""The video application, a tenant of the platform, which users reach through the edge."""
+"""The video application, a tenant of the platform, which users reach through the edge.
+
+The edge is the HAProxy in front of all servers. A component is one kind of server. To learn the role of an instance,
+the engine sends it the `question` of its class, and passes the reply to `read`. `groups` says how a local platform
+starts them.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ class Videoapp(Deployed):
     port = 8082
     groups = (Group("videoapp"),)
     question = Http("/status")
-    intervals: ClassVar = {"upload": 200}
+    intervals: ClassVar = {"upload": 200}  # ms between the test client's uploads
     deadline_ms = 5000  # a chunk is written to three replicas
 
     @classmethod
@@ -37,9 +42,10 @@ class Videoapp(Deployed):
 
         if instance:
             return https.plain(instance.address, instance.port)
+        # The application shares the edge's HTTPS port with identity; the host name selects it.
         return https.client(self.target, *self.target.endpoint("identity"), host=HOST)
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead instance."""
-        leaves = edge.leave_ms(self.target)
-        return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})
+        leave_ms = edge.leave_ms(self.target)
+        return Bound(leave_ms, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leave_ms})
