@@ -1,6 +1,10 @@
 """Makes backups of a local platform's stores, and restores them into temporary servers beside the live ones.
 
 The work is done by the scripts of the backup server (platform/chart/files/backup), which run in its namespace.
+
+A store is PostgreSQL, Vault or Redis. Redis consists of several sets, each a master with its replicas; they are
+named `redis-1`, `redis-2` and so on. `chaosblink restore-drill` and the experiments that test backups use this
+module.
 """
 
 from __future__ import annotations
@@ -30,6 +34,7 @@ from chaosblink.waiting import require
 PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
 """Where a restored server listens, as in platform/chart/files/backup/settings.sh; each further Redis set one higher."""
 ARCHIVED_WITHIN_S = 60.0
+"""Seconds for the last WAL segment to reach the backup server."""
 MADE_WITHIN_S = 120.0
 """Seconds to wait for a backup, because a new platform has none yet."""
 READY = "ready "
@@ -49,7 +54,7 @@ class Backups:
                 "in a cluster the backup's pod does it: kubectl exec -n database backup-0 -- /files/drill.sh"
             )
         self._target = target
-        self.place = target.instances(Backup.name)[0]
+        self.place = target.instances(Backup.name)[0]  # the backup server
 
     def make(self, store: str) -> None:
         """Back up a store's current contents; PlatformError when that fails. Call `wait_for_full_backup` first."""
@@ -67,7 +72,8 @@ class Backups:
         With `moment`, PostgreSQL returns to that time, and Vault and Redis to their last copy before it.
         The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
         """
-        command, variables = self._script(f"drill-{store}.sh", *filter(None, [moment]))
+        arguments = [moment] if moment else []
+        command, variables = self._script(f"drill-{store}.sh", *arguments)
         pipe = subprocess.PIPE
         drill = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
         with drill:
@@ -84,12 +90,13 @@ class Backups:
             try:
                 yield int(line.removeprefix(READY)) / 1000
             finally:
-                drill.communicate()
+                drill.communicate()  # closing its input tells the script to stop the restored servers
 
     def server(self, store: str) -> Instance:
         """Return the server of a restored store: `postgresql`, `vault`, `redis-2`."""
-        name, _, number = store.partition("-")
-        return replace(self.place, component=name, port=PORTS[name] + int(number or 1) - 1)
+        product, _, set_number = store.partition("-")
+        port = PORTS[product] + int(set_number or 1) - 1
+        return replace(self.place, component=product, port=port)
 
     def wait_for_full_backup(self) -> None:
         """Wait until a full backup has been finished for two seconds, because restore times are whole seconds."""
@@ -111,15 +118,17 @@ class Backups:
         with server.administrator(resolve(self._target, "postgresql/primary")[0]) as connection:
             row = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
         assert row is not None
+        segment = row[0]
         with server.administrator(self.place) as connection:
 
             def archived() -> bool:
                 last = connection.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
-                return bool(last and last[0] and last[0] >= row[0])
+                return bool(last and last[0] and last[0] >= segment)
 
-            require(archived, ARCHIVED_WITHIN_S, f"the repository has {row[0]}", every=0.2)
+            require(archived, ARCHIVED_WITHIN_S, f"the repository has {segment}", every=0.2)
 
     def _script(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
+        """Return the command line and the environment that run one of the scripts on the backup server."""
         script = str(self._target.state / "files" / Backup.name / name)
         return self._target.inside(self.place, [script, *arguments])
 

@@ -66,18 +66,27 @@ def restore_drill(target: Target) -> Iterator[Drill]:
         "redis": RedisMarks(target),
     }
     for store, marked in marks.items():
-        before, later = ({secrets.token_hex(8) for _ in range(MARKS)} for _ in range(2))
+        before = _new_marks()
+        later = _new_marks()
         marked.write(before)
-        moment = marked.moment()
-        if moment:  # the repository must also contain later writes
+        if moment := marked.moment():
+            # Point-in-time recovery: the backup contains the later marks too, and the restore must stop before them.
             marked.write(later)
-        backups.make(store)
-        if not moment:  # the schedule may make a newer copy meanwhile
+            backups.make(store)
+        else:
+            # A snapshot: note the time, so that we restore this one even if the schedule makes a newer one meanwhile.
+            backups.make(store)
             moment = datetime.now(UTC).isoformat()
             marked.write(later)
         with backups.restored(store, moment) as seconds:
             restored = marked.read(backups)
-        yield Drill(store, seconds, len(before & restored), len(before - restored), len(later & restored))
+        yield Drill(
+            store, seconds, back=len(before & restored), missing=len(before - restored), later=len(later & restored)
+        )
+
+
+def _new_marks() -> set[str]:
+    return {secrets.token_hex(8) for _ in range(MARKS)}
 
 
 class PostgresqlMarks(MarkedStore):
@@ -93,6 +102,7 @@ class PostgresqlMarks(MarkedStore):
                 client.execute("INSERT INTO restore_drill VALUES (%s)", [mark])
 
     def moment(self) -> str:
+        """Return the server's time, with a pause on both sides that separates it from the commits."""
         with self._server.client() as client:
             row = client.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.1)").fetchone()
             client.execute("SELECT pg_sleep(0.1)")
@@ -108,7 +118,8 @@ class VaultMarks(MarkedStore):
     """Vault: one secret, in which each version contains all marks so far."""
 
     def __init__(self, target: Target) -> None:
-        self._target, self._marks = target, set[str]()
+        self._target = target
+        self._marks: set[str] = set()
 
     def write(self, marks: set[str]) -> None:
         self._marks |= marks
@@ -119,6 +130,7 @@ class VaultMarks(MarkedStore):
         return set(read(f"chaos/{NAME}", raise_on_deleted_version=True)["data"]["data"])
 
     def _client(self, backups: Backups | None = None) -> Any:
+        """Return a client that is logged in to the live Vault or, with `backups`, to the restored one."""
         client = Vault(self._target).client(backups.server("vault") if backups else None)
         app_role = {name: self._target.secret(f"chaos-{name.replace('_', '-')}") for name in ("role_id", "secret_id")}
         client.auth.approle.login(**app_role)
@@ -126,7 +138,7 @@ class VaultMarks(MarkedStore):
 
 
 class RedisMarks(MarkedStore):
-    """Redis: each of its sets has a share of the marks."""
+    """Redis, which has several masters, numbered from 1. The marks are spread over all of them."""
 
     def __init__(self, target: Target) -> None:
         self._server = Redis(target)
@@ -137,7 +149,8 @@ class RedisMarks(MarkedStore):
             raise PlatformError(f"Redis set {incomplete[0]} has no master: chaosblink status")
         for number, (master,) in masters.items():
             with self._server.client(master) as client:
-                client.sadd(NAME, *(mark for mark in marks if int(mark, 16) % len(masters) == number - 1))
+                share = [mark for mark in marks if int(mark, 16) % len(masters) == number - 1]
+                client.sadd(NAME, *share)
                 client.expire(NAME, 3600)
 
     def read(self, backups: Backups) -> set[str]:

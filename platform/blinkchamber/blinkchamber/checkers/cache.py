@@ -1,6 +1,8 @@
 """Checks that every ZITADEL node used its Redis cache before the fault, and uses it again soon after.
 
 Logins also succeed without the cache, so they cannot show this. The round has sampled which nodes were using it.
+
+A round is one injection of a fault. `@checks` names the recorded files that a checker needs; times are in ns.
 """
 
 from __future__ import annotations
@@ -18,6 +20,8 @@ PAUSE_NS = 2_000_000_000
 
 
 class _What(Wording):
+    """The sentences of the findings; a `Fact` fills in the fields."""
+
     CACHE_UNUSED_BEFORE = "{clients} did not use Redis before the fault, so its loss proves nothing"
     CACHE_UNUSED = "{clients} did not use Redis again until the round ended, {ms} after the fault"
     CACHE_BACK = "every node used Redis before the fault, and again {ms} after it"
@@ -30,25 +34,34 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         samples = read_events(recorded.folder / CACHE_USE)
     except (HistoryError, OSError) as error:
         return unknown(f"the use of the cache was not recorded: {error}")
-    t0, pause = recorded.hit_at, _longest_pause(recorded)
-    if not samples or not samples[0].at < t0 < samples[-1].at - pause:
+    fault_at = recorded.hit_at
+    pause = _longest_pause(recorded)
+    if not samples or not samples[0].at < fault_at < samples[-1].at - pause:
         return unknown("the use of the cache was not recorded both before and after the fault")
-    used = {node: _times(samples, node) for node in samples[0].data["nodes"]}
-    if idle := [node for node, times in used.items() if not any(t0 - pause <= at <= t0 for at in times)]:
-        return Finding.of("fail", None, Fact(_What.CACHE_UNUSED_BEFORE, idle))
-    if gone := [node for node, times in used.items() if times[-1] < samples[-1].at - pause]:
-        waited = milliseconds(samples[-1].at - t0)
-        return Finding.of("fail" if waited > bound else "unknown", None, Fact(_What.CACHE_UNUSED, gone, ms=waited))
-    ends = [after for times in used.values() for before, after in pairwise(times) if after - before > pause]
-    back = milliseconds(max([t0, *ends]) - t0)
+    end = samples[-1].at
+    uses = {node: _times_in_use(samples, node) for node in samples[0].data["nodes"]}
+
+    idle_before = [node for node, times in uses.items() if not any(fault_at - pause <= at <= fault_at for at in times)]
+    if idle_before:
+        return Finding.of("fail", None, Fact(_What.CACHE_UNUSED_BEFORE, idle_before))
+
+    if idle_at_end := [node for node, times in uses.items() if times[-1] < end - pause]:
+        waited_ms = milliseconds(end - fault_at)
+        fact = Fact(_What.CACHE_UNUSED, idle_at_end, ms=waited_ms)
+        return Finding.of("fail" if waited_ms > bound else "unknown", None, fact)
+
+    ends_of_pauses = [after for times in uses.values() for before, after in pairwise(times) if after - before > pause]
+    back_ms = milliseconds(max([fault_at, *ends_of_pauses]) - fault_at)
     steady = f"every node used Redis before the fault, and never paused for more than {pause / 1e9:g} s after it"
-    return Finding.of("pass" if back <= bound else "fail", back, Fact(_What.CACHE_BACK, ms=back) if back else steady)
+    summary = Fact(_What.CACHE_BACK, ms=back_ms) if back_ms else steady
+    return Finding.of("pass" if back_ms <= bound else "fail", back_ms, summary)
 
 
-def _times(looks: list[Event], node: str) -> list[int]:
-    return [look.at for look in looks if node in look.data["using"]]
+def _times_in_use(samples: list[Event], node: str) -> list[int]:
+    return [sample.at for sample in samples if node in sample.data["using"]]
 
 
 def _longest_pause(recorded: Round) -> int:
     """Return the ns after which an unseen node has stopped using the cache. Between two logins it has no need to."""
-    return PAUSE_NS + int(recorded.settings.get("paths", {}).get("login", {}).get("interval_ms", 0) * 1e6)
+    login_interval_ms = recorded.settings.get("paths", {}).get("login", {}).get("interval_ms", 0)
+    return PAUSE_NS + int(login_interval_ms * 1e6)

@@ -2,6 +2,8 @@
 
 The event relay carries ZITADEL's events to the consumer through three lists, one for each priority. At its end, a round
 reads each list from both sides: what ZITADEL's store has written, and what the consumer has committed.
+
+A round is one injection of a fault, and `@checks` names the recorded files that a checker needs.
 """
 
 from __future__ import annotations
@@ -22,6 +24,8 @@ QUEUES = ("high", "normal", "low")
 
 
 class _What(Wording):
+    """The sentences of the findings; a `Fact` fills in the fields."""
+
     EVENTS_TWICE = "{count} events took effect more than once ({ids})"
     EVENTS_OUT_OF_ORDER = "{server}: {count} delivered after a later one ({ids})"
     EVENTS_LATE = "{count} events {detail} {ms}: {ids}", "{count} events {detail} {ms}"
@@ -49,9 +53,10 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
             gaps.append(f"{source} {queue}: {read.why or 'incomplete'}")
     if gaps:
         return [], "; ".join(gaps)
-    sides = [
-        BothSides(q, reads["store", q].ids, reads["consumer", q].ids, reads["consumer", q].removed) for q in QUEUES
-    ]
+    sides = []
+    for queue in QUEUES:
+        store, consumer = reads["store", queue], reads["consumer", queue]
+        sides.append(BothSides(queue, written=store.ids, delivered=consumer.ids, removed=consumer.removed))
     if not any(side.written for side in sides):
         return [], "no event was written in this round, so nothing is proven"
     return sides, ""
@@ -63,21 +68,23 @@ def events_delivered(recorded: Round, bound: float) -> Finding:
     sides, why = both_sides(recorded)
     if why:
         return unknown(why)
-    wrong = [(side.queue, kind, ids) for side in sides for kind, ids in _wrong(side).items() if ids]
-    count = sum(len(ids) for _, _, ids in wrong)
+    facts = [
+        Fact(What.WRONG_ITEMS, server=side.queue, count=len(ids), ids=ids, detail=mistake)
+        for side in sides
+        for mistake, ids in _ids_by_mistake(side).items()
+        if ids
+    ]
+    count = sum(len(ids) for side in sides for ids in _ids_by_mistake(side).values())
     if count > bound:
-        facts = [
-            Fact(What.WRONG_ITEMS, server=queue, count=len(ids), ids=ids, detail=kind) for queue, kind, ids in wrong
-        ]
         return Finding.of("fail", count, *facts)
     written = ", ".join(f"{len(side.written)} {side.queue}" for side in sides)
     return Finding("pass", count, f"every event was delivered: {written}")
 
 
-def _wrong(side: BothSides) -> dict[str, list[str]]:
+def _ids_by_mistake(side: BothSides) -> dict[str, list[str]]:
     written, delivered = set(side.written), set(side.delivered)
-    lost = [identity for identity in side.written if identity not in delivered]
-    phantoms = [identity for identity in dict.fromkeys(side.delivered) if identity not in written]
+    lost = [event_id for event_id in side.written if event_id not in delivered]
+    phantoms = [event_id for event_id in dict.fromkeys(side.delivered) if event_id not in written]
     return {"lost": lost, "never written": phantoms}
 
 
@@ -87,10 +94,10 @@ def events_once(recorded: Round, bound: float) -> Finding:
     sides, why = both_sides(recorded)
     if why:
         return unknown(why)
-    counts = Counter(identity for side in sides for identity in side.delivered)
+    counts = Counter(event_id for side in sides for event_id in side.delivered)
     if not counts:
         return unknown("no event was delivered, so nothing is proven")
-    twice = [identity for identity, count in counts.items() if count > 1]
+    twice = [event_id for event_id, count in counts.items() if count > 1]
     if len(twice) > bound:
         return Finding.of("fail", len(twice), Fact(_What.EVENTS_TWICE, count=len(twice), ids=twice))
     removed = sum(side.removed for side in sides)
@@ -119,17 +126,18 @@ def events_in_order(recorded: Round, bound: float) -> Finding:
 
 def out_of_order(written: list[str], delivered: list[str]) -> list[str]:
     """Return events that arrived after one that was written later; other checkers judge unknown ids."""
-    place = {identity: number for number, identity in enumerate(written)}
-    known = [identity for identity in dict.fromkeys(delivered) if identity in place]
+    place = {event_id: number for number, event_id in enumerate(written)}
+    known = [event_id for event_id in dict.fromkeys(delivered) if event_id in place]
     highest, late = -1, []
-    for identity in known:
-        if place[identity] < highest:
-            late.append(identity)
-        highest = max(highest, place[identity])
+    for event_id in known:
+        if place[event_id] < highest:
+            late.append(event_id)
+        highest = max(highest, place[event_id])
     return late
 
 
 PATH = "eventrelay/persistent"
+"""The history's name for the client that causes events and waits for their delivery."""
 LATE = "delivery:"
 """Reasons of operations whose event was written and not seen delivered within the deadline."""
 
@@ -145,25 +153,24 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     if allowed is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")
     operations = recorded.on(PATH)
-    late = [op for op in operations if op.outcome != "ok" and op.reason.startswith(LATE)]
-    if late:
-        longest = max(_took(op, recorded.hit_at) for op in late)
-        return Finding.of(
-            "fail" if longest > allowed else "unknown", longest, _late(late, "had not arrived after", longest)
-        )
+    undelivered = [op for op in operations if op.outcome != "ok" and op.reason.startswith(LATE)]
+    if undelivered:
+        longest = max(_delay_ms(op, recorded.hit_at) for op in undelivered)
+        fact = _late(undelivered, "had not arrived after", longest)
+        return Finding.of("fail" if longest > allowed else "unknown", longest, fact)
     arrived = [op for op in operations if op.outcome == "ok"]
-    longest = max((_took(op, recorded.hit_at) for op in arrived), default=0.0)
+    longest = max((_delay_ms(op, recorded.hit_at) for op in arrived), default=0.0)
     if longest > allowed:
-        slow = [op for op in arrived if _took(op, recorded.hit_at) > allowed]
+        slow = [op for op in arrived if _delay_ms(op, recorded.hit_at) > allowed]
         return Finding.of("fail", longest, _late(slow, "took more than", allowed))
     missing = [op for op in operations if op.outcome != "ok"]
     if missing:
         return unknown(f"{len(missing)} events may not have been triggered: {names([op.reason for op in missing])}")
-    if thin := too_thin(recorded, PATH, _recovered(arrived, recorded.hit_at)):
-        return unknown(thin)
-    usual = sorted(_took(op, recorded.hit_at) for op in arrived)[len(arrived) // 2]
+    if too_few_operations := too_thin(recorded, PATH, _recovered(arrived, recorded.hit_at)):
+        return unknown(too_few_operations)
+    median = sorted(_delay_ms(op, recorded.hit_at) for op in arrived)[len(arrived) // 2]
     return Finding(
-        "pass", longest, f"{len(arrived)} events arrived, the slowest after {longest:g} ms, median {usual:g} ms"
+        "pass", longest, f"{len(arrived)} events arrived, the slowest after {longest:g} ms, median {median:g} ms"
     )
 
 
@@ -172,8 +179,10 @@ def _recovered(arrived: list[Operation], t0: int) -> int | None:
     return min((op.end for op in arrived if op.start > t0), default=None)
 
 
-def _took(op: Operation, t0: int) -> float:
-    return milliseconds(op.end - (max(op.start, t0) if op.end > t0 else op.start))
+def _delay_ms(op: Operation, t0: int) -> float:
+    """Return how long an event took to arrive. If it was in flight at the fault (`t0`), count from the fault."""
+    in_flight = op.start < t0 < op.end
+    return milliseconds(op.end - (t0 if in_flight else op.start))
 
 
 def _late(events: list[Operation], how: str, ms: float) -> Fact:

@@ -13,12 +13,15 @@ from chaosblink.recording.files import TIMELINE
 
 
 class _What(Wording):
+    """The sentences of the findings; a `Fact` fills in the fields."""
+
     NOT_INJECTED = "created without the injector: {ids}"
 
 
 @checks(TIMELINE, wrong_data="writes that had to be refused")
 def refused(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` pods were made in place of those deleted, and the webhook's refusal was seen."""
+    # A `bitten` event in the round's timeline says that the fault has taken effect, and carries the proof.
     proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten")]
     replacements = [proof for proof in proofs if "made" in proof and "refused" in proof]
     if not replacements:

@@ -1,4 +1,8 @@
-"""Checks that the platform's monitoring sends the right alert, once and in time, and that metrics stay in bounds."""
+"""Checks that the platform's monitoring sends the right alert, once and in time, and that metrics stay in bounds.
+
+A round is one injection of a fault. At its end it stores Prometheus' samples and the alerts that reached our webhook
+receiver. `@checks` names the recorded files that a checker needs.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,8 @@ LONGEST_GAP_MS = 20_000
 
 
 class _What(Wording):
+    """The sentences of the findings; a `Fact` fills in the fields."""
+
     NO_ALERT = "the alert {detail} did not reach the receiver"
     ALERT_REPEATED = "{detail} arrived {count} times"
     OTHER_ALERTS = "other alerts arrived: {ids}"
@@ -32,11 +38,13 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
     No other alert reaches the receiver meanwhile: one cause sends one alert. It counts when it arrives, which takes up
     to scrape (5 s) + evaluation (5 s) + `for` + `group_wait` (1 s) + `peer-timeout` (3 s).
     """
-    if missing := _missing(recorded):
-        return missing
+    if no_data := _why_no_data(recorded):
+        return no_data
     wanted = expected[recorded.component]
-    hits = [bite for bite in recorded.faults("bitten") if str(bite.data.get("selector")).startswith(recorded.component)]
-    hit_at = hits[0].at if hits else recorded.hit_at  # parts of monitoring may have been hit before
+    # An experiment may first break a part of the monitoring. The time counts from the fault on the component itself.
+    faults = recorded.faults("bitten")  # those that have taken effect
+    hits = [fault for fault in faults if str(fault.data.get("selector")).startswith(recorded.component)]
+    hit_at = hits[0].at if hits else recorded.hit_at
     arrived = [event for event in _events(recorded, "alert") if event.at > hit_at]
     alerts = [event for event in arrived if event.data["alert"] == wanted]
     firing = [event for event in alerts if event.data["status"] == "firing"]
@@ -58,8 +66,8 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
 @checks(METRICS, TIMELINE, T0)
 def metric(recorded: Round, bound: float, expression: str) -> Finding:
     """Check that no sample of a PromQL expression after the fault is above `bound`; unknown if many are missing."""
-    if missing := _missing(recorded):
-        return missing
+    if no_data := _why_no_data(recorded):
+        return no_data
     samples = [event for event in _events(recorded, "sample") if event.data["expression"] == expression]
     values = [float(event.data["value"]) for event in samples if event.at > recorded.hit_at]
     if not values or any(map(math.isnan, values)):
@@ -78,11 +86,12 @@ def _events(recorded: Round, kind: str) -> list[Event]:
     return [event for event in recorded.metrics if event.kind == kind]
 
 
-def _missing(recorded: Round) -> Finding | None:
+def _why_no_data(recorded: Round) -> Finding | None:
     """Return why monitoring says nothing: it is not deployed, or it did not answer."""
     statuses = _events(recorded, "monitoring")
     if not statuses:
         return unknown("the round does not say whether monitoring is deployed")
-    if not statuses[0].data["deployed"]:
-        return Finding("not run", None, str(statuses[0].data["why"]))
-    return unknown(str(statuses[0].data["why"])) if statuses[0].data["why"] else None
+    status = statuses[0].data
+    if not status["deployed"]:
+        return Finding("not run", None, str(status["why"]))
+    return unknown(str(status["why"])) if status["why"] else None

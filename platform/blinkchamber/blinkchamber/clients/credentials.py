@@ -2,6 +2,9 @@
 
 ZITADEL generates the ids and secrets of its OAuth clients, and the installer stores them in Vault at `PATH`. This
 module reads them once and keeps them in private files for the client processes.
+
+A `LoginRoute` holds the address, the client ids and the paths of the secret files with which a client logs in. The
+edge is the HAProxy in front of all servers. The stand-in, our imitation of ZITADEL, also knows fixed client ids.
 """
 
 from __future__ import annotations
@@ -37,16 +40,19 @@ logger = logging.getLogger(__name__)
 
 def route_with_client_ids(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity; with the stand-in's fixed ids if Vault provides no others."""
-    password, token = (str(target.secret_file(name)) for name in ("user-password", "login-client-token"))
-    forms = runs_program(target.settings)
-    route = LoginRoute(*entrance(target, "identity"), str(target.ca_file), password, token, forms=forms)
-    zitadel = target.settings["zitadel"]
-    generated = zitadel.get("generatedIds") or not zitadel.get("enabled", True)  # ZITADEL itself has no fixed ids
-    set_up = generated and target.settings["vault"]["setup"]["enabled"]
-    if not set_up or (in_cluster(target) and not names.in_pod()):
+    password_file = str(target.secret_file("user-password"))
+    token_file = str(target.secret_file("login-client-token"))
+    is_real_zitadel = runs_program(target.settings)  # its users log in through HTML forms
+    addresses, port = entrance(target, "identity")
+    route = LoginRoute(addresses, port, str(target.ca_file), password_file, token_file, forms=is_real_zitadel)
+    if not _vault_has_ids(target):
         return route
-    # Vault is read once, so that logins do not depend on it during a fault. A pod's state would outlive the platform.
-    copy = (Path(tempfile.gettempdir()) if in_cluster(target) else target.state) / "identity-clients"
+    if in_cluster(target) and not names.in_pod():  # Vault cannot be reached from outside the cluster
+        return route
+    # Vault is read only once, so that logins do not depend on it during a fault. A pod's state folder is on a volume
+    # that outlives the platform, where the copy would become stale, so a pod uses its temporary folder.
+    parent = Path(tempfile.gettempdir()) if in_cluster(target) else target.state
+    copy = parent / "identity-clients"
     if not copy.exists():
         try:
             _store(from_vault(target), copy)
@@ -54,7 +60,16 @@ def route_with_client_ids(target: Target) -> LoginRoute:
             logger.warning("%s cannot be read from Vault (%s): using fixed client ids", PATH, type(error).__name__)
             return route
     secrets = {field: str(copy / key) for key, field in SECRETS.items() if (copy / key).exists()}
-    return replace(route, **json.loads((copy / "ids").read_text()) | secrets)
+    ids = json.loads((copy / "ids").read_text())
+    return replace(route, **(ids | secrets))
+
+
+def _vault_has_ids(target: Target) -> bool:
+    """Return whether the installer has stored generated client ids in Vault."""
+    zitadel = target.settings["zitadel"]
+    is_external = not zitadel.get("enabled", True)  # a ZITADEL from another chart, which has no fixed ids
+    has_generated_ids = zitadel.get("generatedIds") or is_external
+    return bool(has_generated_ids and target.settings["vault"]["setup"]["enabled"])
 
 
 def from_vault(target: Target) -> dict[str, str]:
@@ -68,22 +83,24 @@ def from_vault(target: Target) -> dict[str, str]:
 
 
 def _read(target: Target, address: str, port: int) -> dict[str, str]:
-    login = {f"{half}_id": target.secret(f"chaos-{half}-id") for half in ("role", "secret")}
+    login = {"role_id": target.secret("chaos-role-id"), "secret_id": target.secret("chaos-secret-id")}
     with https.client(target, address, port, host=HOST, timeout=WITHIN_S) as vault:
         token = vault.post("/v1/auth/approle/login", json=login).raise_for_status().json()["auth"]["client_token"]
         answer = vault.get(f"/v1/{PATH}", headers={"X-Vault-Token": token})
-    return {} if answer.status_code == 403 else dict(answer.raise_for_status().json()["data"]["data"])
+    if answer.status_code == 403:  # an earlier release has set up Vault, and its policy does not cover this path
+        return {}
+    return dict(answer.raise_for_status().json()["data"]["data"])
 
 
 def _store(secret: dict[str, str], copy: Path) -> None:
     """Write private files for the client processes; the folder appears complete or not at all."""
     with tempfile.TemporaryDirectory(dir=copy.parent) as name:
-        part = Path(name)
-        write_private(part / "ids", json.dumps({key: secret[key] for key in IDS if key in secret}).encode())
+        partial = Path(name)
+        write_private(partial / "ids", json.dumps({key: secret[key] for key in IDS if key in secret}).encode())
         for key in SECRETS.keys() & secret.keys():
-            write_private(part / key, secret[key].encode())
+            write_private(partial / key, secret[key].encode())
         try:
-            part.rename(copy)
+            partial.rename(copy)
         except OSError:
             if not copy.exists():  # else another process was quicker
                 raise

@@ -3,6 +3,9 @@
 ZITADEL writes events to PostgreSQL. The relay copies them to three Redis lists, from which a consumer writes them to
 the table `events_delivered`. During a round, `EventrelayPath` causes events and times their delivery. Afterwards,
 `read_both_sides` lists the written and the delivered ones for the checkers.
+
+A `Path` is the engine's name for one kind of client: the engine calls `operate` for each operation, and `verdict` if
+that fails. A route holds the address and the account of a server.
 """
 
 from __future__ import annotations
@@ -46,9 +49,10 @@ class EventrelayPath(Path):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec lacks a route to the identity or to the consumer's database."""
-        self._login, self._limit = LoginRoute.of(spec), path.connections
+        self._login = LoginRoute.of(spec)
+        self._connection_limit = path.connections
         self._people = itertools.cycle(people(self._login))
-        self._context = self._login.trust()
+        self._tls_context = self._login.trust()
         route = PostgresqlRoute.of(spec)
         self._options = route.options(route.address, route.port)
         self._client: aiohttp.ClientSession | None = None
@@ -59,7 +63,7 @@ class EventrelayPath(Path):
         """Cause one event and return once it was delivered."""
         if self._polling is None:
             self._polling = asyncio.create_task(self._poll())
-        attempt.sent = True
+        attempt.sent = True  # from here on, the operation may have taken effect
         session_id = await self._cause_event(attempt)
         attempt.step = WAITING
         arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -85,6 +89,7 @@ class EventrelayPath(Path):
         return "unknown", f"{step}:{'deadline' if isinstance(error, TimeoutError) else type(error).__name__}"
 
     async def _cause_event(self, attempt: Attempt) -> str:
+        """Open a session and end it again, and return its id."""
         person = next(self._people)
         headers = {"authorization": f"Bearer {person.login_client_token}"}
         user = {"checks": {"user": {"loginName": person.login_name}}}
@@ -96,7 +101,7 @@ class EventrelayPath(Path):
 
     async def _call(self, method: str, target: str, headers: dict[str, str], body: dict[str, Any]) -> dict[str, Any]:
         if self._client is None:
-            self._client = session(self._login.address, self._context, limit=self._limit)
+            self._client = session(self._login.address, self._tls_context, limit=self._connection_limit)
         address = f"https://{self._login.host}:{self._login.port}{target}"
         async with self._client.request(method, address, headers=headers, json=body) as answer:
             if answer.status >= 300:
@@ -123,14 +128,15 @@ class EventrelayPath(Path):
 
 
 class Deliveries(PathKind):
-    """The paths of the event relay."""
+    """Registers the event relay's client with the engine."""
 
     client = EventrelayPath
 
 
 QUEUES = ("high", "normal", "low")
 
-# Uncommitted events may lie anywhere after the start of the oldest transaction (see the relay's source.py).
+# An event's position is the time at which it was written. Events that are not committed yet may lie anywhere after the
+# start of the oldest open transaction, so only the positions before that horizon are final.
 _HORIZON = b"""
 SELECT extract(epoch FROM least(statement_timestamp(), min(xact_start))) FROM pg_stat_activity
 WHERE datname = current_database() AND usename = current_user AND pid <> pg_backend_pid()
@@ -157,7 +163,7 @@ def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: flo
     try:
         span, written = _written(store)
     except (psycopg.Error, OSError) as error:
-        return [_failed("store", queue, error) for queue in QUEUES] + [_failed("consumer", q, error) for q in QUEUES]
+        return [_failed(source, queue, error) for source in ("store", "consumer") for queue in QUEUES]
     store_reads = [EventRead("store", queue, time.monotonic_ns(), ids) for queue, ids in written.items()]
     expected = sum(map(len, written.values()))
     try:
@@ -182,8 +188,10 @@ def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
         row = connection.execute(_HORIZON).fetchone()
         span = (Decimal(str(store.since)), row[0] if row else Decimal(0))
         rows = connection.execute(_WRITTEN, span).fetchall()
+    # In the relay's order: by position, then by the order within a transaction, then by id.
     for event_type, event_id, _position, _order in sorted(rows, key=lambda row: (row[2], row[3], row[1])):
-        lists[classify(event_type)[0]].append(event_id)
+        queue = classify(event_type)[0]
+        lists[queue].append(event_id)
     return span, lists
 
 
@@ -212,4 +220,5 @@ def _connect(route: EventsRoute | PostgresqlRoute) -> psycopg.Connection[Any]:
 
 
 def _failed(source: str, queue: str, error: Exception) -> EventRead:
-    return EventRead(source, queue, time.monotonic_ns(), [], 0, False, " ".join(str(error).split())[:200])
+    why = " ".join(str(error).split())[:200]
+    return EventRead(source, queue, time.monotonic_ns(), ids=[], removed=0, complete=False, why=why)

@@ -14,6 +14,10 @@ BOX = 2048
 """Bytes of a box that carries an id."""
 MARK = b"free"
 """The type of a box that players skip (ISO/IEC 14496-12, 8.1.2)."""
+HEADER_BYTES = 8
+"""A box begins with its size and its type, four bytes each."""
+ID_BYTES = 256
+"""The id follows, padded with zeros."""
 
 
 FILM = Path(__file__).with_suffix(".mp4").read_bytes()
@@ -23,13 +27,13 @@ FILM = Path(__file__).with_suffix(".mp4").read_bytes()
 
 def box(identity: str) -> bytes:
     """Return a box with an id and bytes derived from it, so that any change is detected."""
-    name = identity.encode().ljust(256, b"\0")
-    filling = hashlib.shake_256(name).digest(BOX - 8 - len(name))
+    name = identity.encode().ljust(ID_BYTES, b"\0")
+    filling = hashlib.shake_256(name).digest(BOX - HEADER_BYTES - len(name))
     return struct.pack(">I4s", BOX, MARK) + name + filling
 
 
 def identity_of(chunk: bytes) -> str:
     """Return the id of the box at a chunk's end; empty if any byte has changed."""
     last = chunk[-BOX:]
-    identity = last[8:264].rstrip(b"\0").decode(errors="replace")
+    identity = last[HEADER_BYTES : HEADER_BYTES + ID_BYTES].rstrip(b"\0").decode(errors="replace")
     return identity if last == box(identity) else ""

@@ -2,6 +2,9 @@
 
 Clients connect to a front, which is nginx before Postfix, Dovecot and the webmail. Each mail carries its id and a
 checksum in a header, so the final read can tell lost, duplicated and changed mails.
+
+A `Path` is the engine's name for one kind of client: the engine calls `operate` for each operation (an `Attempt`),
+and `verdict` if that fails or passes its deadline.
 """
 
 from __future__ import annotations
@@ -44,6 +47,7 @@ OPEN = 64
 MARK = "X-Chaos"
 """First header of a mail, `run id digest`; the digest covers everything after it."""
 MARKED = re.compile(rf"^{MARK}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
+"""Finds that header, and captures the id and the digest."""
 SEND = "send"
 """The history's name for sending a mail."""
 READ_WITHIN_S = 20.0
@@ -67,32 +71,32 @@ def trust(ca_file: str) -> tls.Trust:
     return tls.trust(ca_file, HOST, tls.CHEAP_CURVE)
 
 
-def compose(run: str, identity: str, sender: str, recipient: str) -> bytes:
+def compose(run: str, mail_id: str, sender: str, recipient: str) -> bytes:
     """Return a mail with an attachment, starting at `MARK`. Most have a few kilobytes, some a megabyte."""
-    chance = random.Random(identity)
+    rng = random.Random(mail_id)
     mail = EmailMessage(policy=SMTP)
     mail["From"], mail["To"] = sender, recipient
-    mail["Subject"] = f"{chance.choice(SUBJECTS)} ({identity})"
-    mail["Message-ID"] = f"<{identity}@{run}.test>"
-    mail.set_content(f"{chance.choice(SUBJECTS)}\n.\nA line with a single dot ends no mail.\n")
-    size = min(int(chance.lognormvariate(8.5, 1.2)), LARGEST)
-    mail.add_attachment(
-        chance.randbytes(size), "application", "octet-stream", filename=f"{chance.choice(SUBJECTS)}.bin"
-    )
+    mail["Subject"] = f"{rng.choice(SUBJECTS)} ({mail_id})"
+    mail["Message-ID"] = f"<{mail_id}@{run}.test>"
+    mail.set_content(f"{rng.choice(SUBJECTS)}\n.\nA line with a single dot ends no mail.\n")
+    size = min(int(rng.lognormvariate(8.5, 1.2)), LARGEST)
+    mail.add_attachment(rng.randbytes(size), "application", "octet-stream", filename=f"{rng.choice(SUBJECTS)}.bin")
     content = mail.as_bytes()
-    return f"{MARK}: {run} {identity} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
+    return f"{MARK}: {run} {mail_id} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
 
 
 def id_of(received: bytes) -> str:
     """Return the id of a mail; its headers are enough."""
-    return MARKED.findall(received)[0][0].decode()
+    mail_id, _digest = MARKED.findall(received)[0]
+    return mail_id.decode()
 
 
 def recognise(received: bytes) -> str:
     """Return the id of a delivered mail. A changed mail gets another id, so that the original counts as missing."""
-    sent = MARKED.split(received, maxsplit=1)[-1]
-    digest = MARKED.findall(received)[0][1].decode()
-    return id_of(received) + ("" if hashlib.sha256(sent).hexdigest() == digest else " (changed)")
+    content = MARKED.split(received, maxsplit=1)[-1]
+    _id, digest = MARKED.findall(received)[0]
+    is_unchanged = hashlib.sha256(content).hexdigest() == digest.decode()
+    return id_of(received) + ("" if is_unchanged else " (changed)")
 
 
 class MailPath(Path):
@@ -113,14 +117,19 @@ class MailPath(Path):
         if chosen not in operations:
             raise ValueError(f"{path.path} is unknown; there are {', '.join(operations)}")
         self.op = SEND if chosen == "fresh" else "read"
-        self._run, self._route, self._operation = spec.run, MailRoute.of(spec), operations[chosen]
-        self._context, self._turns = trust(self._route.ca_file), turns(self._route.address)
-        self._password, self._people = secret(self._route.password_file), itertools.cycle(people(self._route))
-        self._sending, self._threads = threading.Lock(), ThreadPoolExecutor(OPEN, initializer=take_precedence)
+        self._run = spec.run
+        self._route = MailRoute.of(spec)
+        self._operation = operations[chosen]
+        self._context = trust(self._route.ca_file)
+        self._fronts = turns(self._route.address)  # yields all addresses, each time beginning with another
+        self._password = secret(self._route.password_file)
+        self._people = itertools.cycle(people(self._route))
+        self._sending = threading.Lock()  # keeps a thread from starting DATA while `verdict` decides
+        self._threads = ThreadPoolExecutor(OPEN, initializer=take_precedence)
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
-        await asyncio.get_running_loop().run_in_executor(self._threads, self._operation, attempt, next(self._turns))
+        await asyncio.get_running_loop().run_in_executor(self._threads, self._operation, attempt, next(self._fronts))
 
     async def close(self) -> None:
         """Cancel the operations that have not started."""
@@ -137,7 +146,7 @@ class MailPath(Path):
         recipient = next(self._people)
         mail = compose(self._run, attempt.id, sender, recipient)
         connect = smtplib.SMTP_SSL(local_hostname=CLIENT, timeout=attempt.deadline_s, context=self._context)
-        with _at_first_front(fronts, lambda front: _greeted(connect, front, self._route.submission)) as client:
+        with _at_first_front(fronts, lambda front: _connect_smtp(connect, front, self._route.submission)) as client:
             _begin_step(attempt, "login")
             client.login(sender, self._password)
             _begin_step(attempt, "envelope")
@@ -188,7 +197,7 @@ def _begin_step(attempt: Attempt, step: str) -> None:
     attempt.step = step
 
 
-def _greeted(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SMTP_SSL:
+def _connect_smtp(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SMTP_SSL:
     code, greeting = client.connect(front, port)
     if code != 220:
         raise smtplib.SMTPConnectError(code, greeting)
@@ -246,19 +255,24 @@ class Mailboxes(Reader):
         return [recognise(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
 
     def _fetch(self, instance: Instance, part: str) -> list[bytes]:
-        parts, password = [], secret(self._route.password_file)
+        """Return one IMAP data item, such as the body, of each of this run's mails in all mailboxes."""
+        parts = []
+        password = secret(self._route.password_file)
         for person in people(self._route):
             with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
                 client.login(person, password)
                 client.select(readonly=True)
-                numbers = client.search(None, "HEADER", MARK, f'"{self._spec.run} "')[1][0].split()
+                _, matches = client.search(None, "HEADER", MARK, f'"{self._spec.run} "')
+                numbers = matches[0].split()
                 answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
+                # imaplib returns a pair (envelope, data) for each mail, with other lines between them.
                 parts += [each[1] for each in answer if isinstance(each, tuple)]
         return parts
 
 
 class Mail(PathKind):
-    """The paths to the mailboxes."""
+    """Registers the mail client and its final read with the engine."""
 
-    client, reader = MailPath, Mailboxes
+    client = MailPath
+    reader = Mailboxes
     checks_a_password = True

@@ -23,6 +23,7 @@ HOLD = "LOCK TABLE events_delivered IN EXCLUSIVE MODE"
 WAITS = "SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'events_delivered'::regclass"
 PROCESSING_LISTS = tuple(f"zitadel:events:{queue}:processing" for queue in ("high", "normal", "low"))
 EVENTS_DATABASE = 1
+"""The number of the Redis database with those lists."""
 
 
 @contextmanager
@@ -34,6 +35,7 @@ def consumer_mid_batch(target: Target) -> Iterator[None]:
     try:
         with components.of(target, "postgresql").client() as database, database.transaction():
             database.execute(HOLD)
+            # The lock is held until the transaction ends. Wait until the consumer is blocked by it.
             until(lambda: database.execute(WAITS).fetchone()[0], WITHIN_S, "the consumer is mid-batch", every=0.05)
             yield
             with components.of(target, "redis").client() as redis:

@@ -1,6 +1,9 @@
 """Addresses and credentials with which clients reach BlinkChamber's logins, mail servers and event store.
 
 A route is such a record. It names files with secrets, never the secrets, so it can be passed to a client process.
+
+The identity is the login server, with test users that are created (seeded) at installation. The fronts are the nginx
+proxies before the mail servers. Several addresses are joined by commas.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ class MailRoute(Route):
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
+        """Return the route from a client process's configuration; None if the platform has no mail."""
         service = spec.services.get("mail")
         return cls(service.address, service.ca_file, service.files["password"]) if service else None
 
@@ -65,7 +69,7 @@ def events_route(target: Target, since: float) -> EventsRoute:
 
 
 def services_of_users(target: Target) -> Services:
-    """Describe the seeded users' logins and mail. Vault may have to tell the clients' ids first."""
+    """Return the addresses and the test users' accounts for logins and mail. This may read client ids from Vault."""
     login = login_route(target)
     settings = {name: getattr(login, name) for name in ("host", *credentials.IDS)}
     settings |= {"seeded_users": str(login.users), "has_forms": "yes" if login.forms else "no"}

@@ -2,6 +2,8 @@
 
 One operation stores one chunk, which carries the operation's id (film.py). A chunk that fails is sent again in the
 background, so that its film becomes complete and is converted.
+
+The engine calls the client's `open`, then `operate` for each operation, `verdict` if that fails, and `close`.
 """
 
 from __future__ import annotations
@@ -65,12 +67,16 @@ class VideoappPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to the identity."""
-        self._run, self._route, self._source = spec.run, LoginRoute.of(spec), films.FILM
-        self._context, self._turns = self._route.trust(), turns(self._route.address)
+        self._run = spec.run
+        self._route = LoginRoute.of(spec)
+        self._source = films.FILM
+        self._context = self._route.trust()
+        self._addresses = turns(self._route.address)  # yields all proxies, each time beginning with another
         self._limit = path.connections
         self._http: aiohttp.ClientSession | None = None
         self._numbers = count()
-        self._token, self._created = "", set[int]()
+        self._token = ""
+        self._created: set[int] = set()  # the numbers of the films that the application knows
         self._to_retry: list[Chunk] = []
         self._retrying: asyncio.Task[None] | None = None
 
@@ -79,7 +85,8 @@ class VideoappPath:
         person = people(self._route)[0]
         while not self._token:
             with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
-                tokens = await log_in(self._route, self._turns, self._context, person, Attempt("", 0, 0, REQUEST_S))
+                attempt = Attempt(id="", due=0, start=0, deadline_s=REQUEST_S)  # this login is not recorded
+                tokens = await log_in(self._route, self._addresses, self._context, person, attempt)
                 self._token = tokens.access_token
         self._retrying = asyncio.create_task(self._retry_forever())
         with contextlib.suppress(Refusal, aiohttp.ClientError, OSError, TimeoutError):
@@ -117,6 +124,7 @@ class VideoappPath:
         return "unknown", "deadline" if isinstance(error, TimeoutError) else type(error).__name__
 
     async def _store(self, chunk: Chunk) -> None:
+        """Upload a chunk, and first create its film if need be. Only a film's first chunk contains the picture."""
         if not self._token:
             raise Refusal("no-token")
         number, position, operation = chunk
@@ -124,14 +132,13 @@ class VideoappPath:
         if number not in self._created:
             await self._request("PUT", f"/{film}", json.dumps({"title": TITLE, "chunks": CHUNKS}).encode())
             self._created.add(number)
-        await self._request(
-            "PUT", f"/{film}/chunks/{position}", (b"" if position else self._source) + films.box(operation)
-        )
+        picture = self._source if position == 0 else b""
+        await self._request("PUT", f"/{film}/chunks/{position}", picture + films.box(operation))
 
-    async def _request(self, method: str, what: str, body: bytes = b"") -> bytes:
+    async def _request(self, method: str, subpath: str, body: bytes = b"") -> bytes:
         if self._http is None:
-            self._http = session(self._turns, self._context, limit=self._limit)
-        url = f"https://{HOST}:{self._route.port}/api/films{what}"
+            self._http = session(self._addresses, self._context, limit=self._limit)
+        url = f"https://{HOST}:{self._route.port}/api/films{subpath}"
         headers = {"authorization": f"Bearer {self._token}"}
         async with self._http.request(method, url, data=body, headers=headers) as answer:
             if answer.status >= 300:
@@ -174,6 +181,7 @@ class Uploads(Reader):
             return [identity for each in self._films(client) for identity in _chunks(client, each)]
 
     def _films(self, client: httpx.Client) -> list[dict]:
+        """Return this run's films, from all pages of the application's list."""
         known, before = [], ""
         while page := client.get("/api/films", params={"before": before}).raise_for_status().json():
             known += page
@@ -188,12 +196,13 @@ def _chunks(client: httpx.Client, film: dict) -> list[str]:
     if len(film["stored"]) == film["chunks"]:
         played = client.get(f"{path}/video")
         is_playable = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == film["sha256"]
-        times = film["finished"] if is_playable else 0
+        times = film["finished"] if is_playable else 0  # `finished` counts the conversions
     chunks = [client.get(f"{path}/chunks/{number}").raise_for_status().content for number in film["stored"]]
     return [identity for chunk in chunks if (identity := films.identity_of(chunk))] * times
 
 
 class Films(PathKind):
-    """The path to the video application."""
+    """Registers the upload client and its final read with the engine."""
 
-    client, reader = VideoappPath, Uploads
+    client = VideoappPath
+    reader = Uploads

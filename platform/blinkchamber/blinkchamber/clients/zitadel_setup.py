@@ -5,6 +5,9 @@ is missing, and keeps secrets that still work. The installers run `python -m bli
 reads a `SetupRequest` as one line of JSON, and prints Vault's secret as JSON.
 
 `GuestSetup` does it for the ZITADEL of a user's own chart, and returns the account for a platform file.
+
+The login client is the machine user whose token lets the suite create sessions. The stand-in is our imitation of
+ZITADEL, and the edge is the HAProxy in front of it and of Vault.
 """
 
 from __future__ import annotations
@@ -36,10 +39,14 @@ NAME = "chaosblink"
 HOME = "https://app.blinkchamber.test/"
 ROLES = ["IAM_LOGIN_CLIENT", "IAM_USER_MANAGER"]
 """The login client logs users in, and the load test creates and removes machine users with it."""
-TOKEN_DAYS, RENEWED_DAYS = 90, 30
-"""The lifetime of the platform's own token. A second run replaces one that has fewer than RENEWED_DAYS left."""
-EXPIRES, TOKEN_ID = "token_expires", "login_client_token_id"
-"""The keys beside a token: its date in Vault, and in a guest's account the id with which it is revoked."""
+TOKEN_DAYS = 90
+"""The lifetime of the login client's token on BlinkChamber."""
+RENEWED_DAYS = 30
+"""A second run replaces a token that has fewer days left."""
+EXPIRES = "token_expires"
+"""The key of the token's expiry date in Vault's secret."""
+TOKEN_ID = "login_client_token_id"
+"""The key of the token's id in the account that `GuestSetup` returns; the token is revoked by this id."""
 BCRYPT_COST = 10
 """As in platform/upstream/zitadel.yaml, or ZITADEL would hash each password again at its first login."""
 REQUEST_S = 10.0
@@ -76,7 +83,7 @@ class SetupRequest:
     within_s: float = 120.0
     bcrypt_cost: int = BCRYPT_COST
     own_page: bool = False
-    """Whether the video application needs a client of its own, because others get the forms of login v1."""
+    """Whether the video application, which has its own login page, needs a client apart from the usual one."""
 
 
 class Refused(Exception):
@@ -91,15 +98,19 @@ class _Administrator:
     """The steps of a set-up. Each is retried, because ZITADEL's reads and permissions lag behind its writes."""
 
     def __init__(self, zitadel: httpx.Client, token: str, within_s: float) -> None:
-        self._zitadel, self._token, self._within_s = zitadel, token, within_s
+        self._zitadel = zitadel
+        self._token = token
+        self._within_s = within_s
 
     def _retry(self, step: Callable[[], T], what: str) -> T:
+        """Repeat a step until it returns something true; PlatformError, naming `what`, at the deadline."""
         try:
             return until(step, self._within_s, what, EVERY_S)
         except Timeout as timeout:
             raise PlatformError(str(timeout)) from None
 
     def _organization(self) -> str:
+        """Return the id of the default organization."""
         found = self._call("org.v2.OrganizationService/ListOrganizations", queries=[{"defaultQuery": {}}])
         return str(found["result"][0]["id"])
 
@@ -113,6 +124,7 @@ class _Administrator:
         self._add(administrator, userId=NAME, resource={"instance": True}, roles=roles)
 
     def _add_people(self, organization: str, names: list[str], **password: Json) -> None:
+        """Create the test users. `password` is the request's field with their password, or with its hash."""
         for number, name in enumerate(names):
             self._add(
                 f"{USERS}/AddHumanUser",
@@ -136,7 +148,7 @@ class _Administrator:
 
     def _log_in(self, person: Person) -> Tokens:
         """Log a user in as a run does, or raise LoginFailed."""
-        steps = login(person)
+        steps = login(person)  # a generator that yields each request, and is sent the response
         request = next(steps)
         try:
             while True:
@@ -150,6 +162,7 @@ class _Administrator:
         return Response(answer.status_code, answer.headers, answer.content)
 
     def _add(self, procedure: str, **body: Any) -> None:
+        """Call a procedure that creates something, which may exist already."""
         with suppress(Exists):
             self._call(procedure, **body)
 
@@ -163,9 +176,10 @@ class _Administrator:
 class BlinkChamberSetup(_Administrator):
     """BlinkChamber's set-up, which also has an API, and keeps its secrets in Vault."""
 
-    def __init__(self, order: SetupRequest, zitadel: httpx.Client, secrets: httpx.Client) -> None:
-        super().__init__(zitadel, order.admin_token, order.within_s)
-        self._order, self._vault = order, secrets
+    def __init__(self, request: SetupRequest, zitadel: httpx.Client, secrets: httpx.Client) -> None:
+        super().__init__(zitadel, request.admin_token, request.within_s)
+        self._request = request
+        self._vault = secrets
 
     def run(self) -> dict[str, str]:
         """Return Vault's secret after a user has logged in with it; PlatformError names the step that failed."""
@@ -173,7 +187,9 @@ class BlinkChamberSetup(_Administrator):
         organization = self._retry(self._organization, "ZITADEL accepts its administrator's token")
         self._retry(lambda: self._add_users(organization), "ZITADEL has the suite's users")
         ids, api = self._retry(lambda: self._add_applications(organization), "ZITADEL has the suite's applications")
-        if ids.items() <= stored.items() and stored.get(EXPIRES, "") > in_days(RENEWED_DAYS):
+        has_same_ids = ids.items() <= stored.items()
+        lasts_long_enough = stored.get(EXPIRES, "") > in_days(RENEWED_DAYS)
+        if has_same_ids and lasts_long_enough:
             with suppress(Timeout):
                 return until(lambda: self._verified(stored), DOUBT_S, "the stored secrets work", EVERY_S)
         fresh = ids | self._retry(lambda: self._new_secrets(api), "ZITADEL generates the suite's secrets")
@@ -184,25 +200,28 @@ class BlinkChamberSetup(_Administrator):
         return fresh
 
     def _remove_endless_tokens(self) -> None:
-        """Remove the tokens that releases up to 0.7 have created."""
+        """Remove the tokens that never expire, which releases up to 0.7 have created."""
         with suppress(Refused, httpx.HTTPError):  # the stand-in has no such list
             found = self._call(f"{USERS}/ListPersonalAccessTokens", filters=[{"userIdFilter": {"id": NAME}}])
-            for token in (each for each in found.get("result", ()) if each["expirationDate"].startswith("9999")):
-                self._call(f"{USERS}/RemovePersonalAccessToken", userId=NAME, tokenId=token["id"])
+            for token in found.get("result", ()):
+                if token["expirationDate"].startswith("9999"):
+                    self._call(f"{USERS}/RemovePersonalAccessToken", userId=NAME, tokenId=token["id"])
 
     def _stored(self) -> dict[str, str]:
         return dict(self._ask_vault("GET")["data"]["data"])
 
     def _ask_vault(self, method: str, body: Json | None = None) -> Json:
-        role = {"role_id": "clients", "secret_id": self._order.vault_password}
+        """Log in to Vault, and read (GET) or write (POST) the suite's secret."""
+        role = {"role_id": "clients", "secret_id": self._request.vault_password}
         token = json_of(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
         return json_of(self._vault.request(method, f"/v1/{PATH}", json=body, headers={"X-Vault-Token": token}))
 
     def _add_users(self, organization: str) -> bool:
         self._add_login_client(organization, ROLES)
         # A hash, because the generated password may lack a kind of character that ZITADEL's policy demands.
-        hashed = bcrypt.hashpw(self._order.user_password.encode(), bcrypt.gensalt(self._order.bcrypt_cost)).decode()
-        self._add_people(organization, [*map(_login_name, range(self._order.users))], hashedPassword={"hash": hashed})
+        hashed = bcrypt.hashpw(self._request.user_password.encode(), bcrypt.gensalt(self._request.bcrypt_cost)).decode()
+        names = [_login_name(number) for number in range(self._request.users)]
+        self._add_people(organization, names, hashedPassword={"hash": hashed})
         return True
 
     def _add_applications(self, organization: str) -> tuple[dict[str, str], str]:
@@ -211,7 +230,7 @@ class BlinkChamberSetup(_Administrator):
         All applications are in one project, because an API may introspect only the tokens of its own project.
         """
         wanted: dict[str, Json] = {"login": {"oidcConfiguration": APPLICATION}, "api": {"apiConfiguration": API}}
-        if self._order.own_page:
+        if self._request.own_page:
             wanted["video"] = {"oidcConfiguration": {**APPLICATION, "loginVersion": {"loginV2": {}}}}
         found = self._add_project(organization, wanted)
         ids = {
@@ -219,7 +238,7 @@ class BlinkChamberSetup(_Administrator):
             "api_client_id": found["api"]["apiConfiguration"]["clientId"],
             "login_client_id": NAME,
         }
-        if self._order.own_page:
+        if self._request.own_page:
             ids["video_client_id"] = found["video"]["oidcConfiguration"]["clientId"]
         return ids, found["api"]["applicationId"]
 
@@ -230,7 +249,8 @@ class BlinkChamberSetup(_Administrator):
 
     def _verified(self, secret: dict[str, str]) -> dict[str, str]:
         """Log the newest user in and introspect the token, as a run does. Return `secret`, or raise LoginFailed."""
-        name, password = _login_name(self._order.users - 1), self._order.user_password
+        name = _login_name(self._request.users - 1)
+        password = self._request.user_password
         person = Person(name, password, secret["token"], secret["client_id"], login_client_id=NAME)
         request = introspect(person, self._log_in(person), secret["api_client_id"], secret["api_secret"])
         if value_of("introspection", self._send(request), "active") != "True":
@@ -246,23 +266,28 @@ class GuestSetup(_Administrator):
         organization = self._retry(self._organization, "ZITADEL accepts its administrator's token")
         self._retry(lambda: self._add_users(organization, names, password), "ZITADEL has the test users")
         client_id = self._retry(lambda: self._add_application(organization), "ZITADEL has the suite's application")
-        made = self._retry(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
-        token = made["token"]
+        new_token = self._retry(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
+        token = new_token["token"]
         person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_s=60)
         self._retry(lambda: self._log_in(person), "a test user logs in")
-        client = {"client_id": client_id, "redirect_uri": person.redirect_uri}
-        users = {"username": "\n".join(names), "password": password}
-        return (
-            users | client | {"login_client_token": token, TOKEN_ID: made.get("tokenId", ""), "login_client_id": NAME}
-        )
+        return {
+            "username": "\n".join(names),
+            "password": password,
+            "client_id": client_id,
+            "redirect_uri": person.redirect_uri,
+            "login_client_token": token,
+            TOKEN_ID: new_token.get("tokenId", ""),
+            "login_client_id": NAME,
+        }
 
     def lacks_application_api(self) -> bool:
         """Return whether this ZITADEL is too old for version 2 of the API for applications."""
         answer = self._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
+        # ZITADEL also answers 404 for a host name that it does not know, which says nothing about its version.
         return answer.status_code in (404, 501) and "unable to set instance" not in answer.text
 
     def _add_users(self, organization: str, names: list[str], password: str) -> bool:
-        self._add_login_client(organization, ROLES[:1])
+        self._add_login_client(organization, ROLES[:1])  # without the right to manage users
         # No hash, so that a login costs what this ZITADEL's own settings demand.
         self._add_people(organization, names, password={"password": password})
         return True
@@ -282,11 +307,12 @@ class _GuestSetupBefore45(GuestSetup):
     def _add_application(self, organization: str) -> str:
         self._zitadel.headers["x-zitadel-orgid"] = organization
         projects = "/management/v1/projects"
-        applications = f"{projects}/{self._named(projects, projects, {'name': NAME})['id']}/apps"
+        project = self._get_or_create(projects, projects, {"name": NAME})
+        applications = f"{projects}/{project['id']}/apps"
         wanted = {key: value for key, value in APPLICATION.items() if key != "applicationType"} | {"name": "login"}
-        return str(self._named(applications, f"{applications}/oidc", wanted)["oidcConfig"]["clientId"])
+        return str(self._get_or_create(applications, f"{applications}/oidc", wanted)["oidcConfig"]["clientId"])
 
-    def _named(self, collection: str, path: str, body: Json) -> Json:
+    def _get_or_create(self, collection: str, path: str, body: Json) -> Json:
         """Create an object unless it exists, and return it as its collection lists it."""
         with suppress(Exists):
             json_of(self._post(path, body))
@@ -302,7 +328,8 @@ def guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> GuestSetu
 
 def revoke(zitadel: httpx.Client, token: str, token_id: str) -> None:
     """Remove a token of the login client with that token itself, unless it is invalid already; Refused otherwise."""
-    body, headers = {"userId": NAME, "tokenId": token_id}, {"authorization": f"Bearer {token}"}
+    body = {"userId": NAME, "tokenId": token_id}
+    headers = {"authorization": f"Bearer {token}"}
     answer = zitadel.post(f"/zitadel.{USERS}/RemovePersonalAccessToken", json=body, headers=headers)
     if answer.status_code != httpx.codes.UNAUTHORIZED:
         json_of(answer)
@@ -322,21 +349,24 @@ def json_of(answer: httpx.Response) -> Json:
     if answer.is_success:
         return dict(answer.json())
     text = " ".join(answer.text.split())
-    # For an id that is taken, ZITADEL's code is `failed_precondition`, and only its message says "already".
-    exists = "already_exists" in text or ("failed_precondition" in text and "already" in text.lower())
-    exists |= answer.status_code == 409 and "already" in text.lower()  # its first API has numbers for codes
-    raise (Exists if exists else Refused)(f"{answer.url.path.rpartition('/')[2]}: {answer.status_code} {text[:120]}")
+    # For an id that is taken, ZITADEL's code is `failed_precondition` (in its first API, the status 409), and only
+    # its message says "already".
+    is_conflict = "failed_precondition" in text or answer.status_code == 409
+    exists = "already_exists" in text or (is_conflict and "already" in text.lower())
+    procedure = answer.url.path.rpartition("/")[2]
+    message = f"{procedure}: {answer.status_code} {text[:120]}"
+    raise Exists(message) if exists else Refused(message)
 
 
 def main() -> None:
     """Set ZITADEL up through the edge; on failure, print one line and exit with code 2."""
-    order = SetupRequest(**json.loads(sys.stdin.readline()))
+    request = SetupRequest(**json.loads(sys.stdin.readline()))
     with (
-        https.client(order, order.edge, 443, host=identity.HOST, timeout=REQUEST_S) as zitadel,
-        https.client(order, order.edge, 8200, host=vault.HOST, timeout=REQUEST_S) as secrets,
+        https.client(request, request.edge, 443, host=identity.HOST, timeout=REQUEST_S) as zitadel,
+        https.client(request, request.edge, 8200, host=vault.HOST, timeout=REQUEST_S) as secrets,
     ):
         try:
-            print(json.dumps(BlinkChamberSetup(order, zitadel, secrets).run()))
+            print(json.dumps(BlinkChamberSetup(request, zitadel, secrets).run()))
         except PlatformError as error:
             print(error, file=sys.stderr)
             sys.exit(2)

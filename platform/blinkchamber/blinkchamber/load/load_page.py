@@ -18,7 +18,9 @@ from chaosblink.system import text_files
 
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")
+"""The figures that every step must have for the chart of logins, and for that of latency."""
 LOOKS = (Look("ok"), Look("line4", "5 3"))
+"""Colour and dashes of a chart's two lines."""
 HEADROOM = 1.15
 """Leaves room for the knee's name above the lines."""
 
@@ -66,14 +68,17 @@ def _lines(
     title: str, steps: Sequence[Step], series: dict[str, list[float]], knee_users: int | None, note: str
 ) -> Figure:
     """Draw two series over the users, and a line at the knee with its name on the side that has room."""
-    users, looks = [step["users"] for step in steps], dict(zip(series, LOOKS, strict=True))
+    users = [step["users"] for step in steps]
+    looks = dict(zip(series, LOOKS, strict=True))
     knee = "no knee is marked" if knee_users is None else f"knee: {knee_users} users"
 
     def draw(canvas: Canvas) -> None:
         canvas.legend(looks)
-        top, bottom = canvas.take(220 if canvas.width == WIDE else 180)
+        top, bottom = canvas.take(220 if canvas.width == WIDE else 180)  # the plot's height in pixels
+        highest = max(max(values) for values in series.values())
+        # A scale maps a range of values (its first two arguments) to a range of pixels.
         x = Scale(0, max(users) * 1.03, 44, canvas.right)
-        y = Scale(0, max(map(max, series.values())) * HEADROOM or 1.0, bottom, top)
+        y = Scale(0, highest * HEADROOM or 1.0, bottom, top)
         canvas.x_axis(x, "users at once")
         canvas.y_axis(y, x.start)
         for name, look in looks.items():
@@ -85,10 +90,10 @@ def _lines(
             shift, anchor = (-5, "end") if knee_users > x.high / 2 else (5, "start")
             canvas.text(x(knee_users) + shift, top + 11, knee, "fail", anchor)
 
-    spoken = [
+    for_screen_readers = [
         f"{at} users: {name} {value:,.1f}" for name in series for at, value in zip(users, series[name], strict=True)
     ]
-    return chart(title, "; ".join([*spoken, knee]), draw, note)
+    return chart(title, "; ".join([*for_screen_readers, knee]), draw, note)
 
 
 NOT_TOLD = "not told"
@@ -106,12 +111,13 @@ COLUMNS = (
 )
 """Heading, unit, name in a step and format of each column."""
 OF_OPERATION = (("per_s", ",.2f"), ("median_ms", ",.1f"), ("p95_ms", ",.1f"), ("failed", ",d"))
+"""Name and format of the columns in the table by kind of request."""
 
 Facts = dict[str, Any]
 
 
 class Headline(NamedTuple):
-    """What the page says first, and how it looks: `kept` where the knee is known, else `unknown`."""
+    """The top of the page. `look` is its style: `kept` where the knee is known, else `unknown`."""
 
     word: str
     sentence: str
@@ -165,7 +171,9 @@ def _headline(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: 
 
 def _numbers(result: Facts, steps: list[Facts], knee_step: Facts | None) -> list[tuple[str, str]]:
     """Return the figures beside the headline: at the knee, or at the last step where there is none."""
-    shown, where = knee_step or (steps[-1] if steps else {}), "at the knee" if knee_step else "at the last step"
+    last_step = steps[-1] if steps else {}
+    shown = knee_step or last_step
+    where = "at the knee" if knee_step else "at the last step"
     generator = result.get("generator") if isinstance(result.get("generator"), dict) else {}
     return [
         (f"requests/s {where}", _formatted(shown, "requests_per_s", ",.0f")),
@@ -189,6 +197,7 @@ def _facts(result: Facts) -> list[tuple[str, str]]:
 
 
 def _missing(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: Facts | None) -> list[str]:
+    """Return a line for each thing that the file lacks."""
     if not steps:
         return ["no step was recorded"]
     missing = [] if "knee" in result else ["whether there was a knee"]
@@ -199,26 +208,22 @@ def _missing(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: F
 
 def _operations(steps: list[Facts]) -> list[list[str]]:
     """Return a row for each kind of request and step."""
-    of_steps = [(step, step["operations"]) for step in steps if isinstance(step.get("operations"), dict)]
-    return [
-        [
-            name,
-            _formatted(step, "users", "d"),
-            *(_formatted(operations[name], key, shape) for key, shape in OF_OPERATION),
-        ]
-        for name in sorted({name for _, operations in of_steps for name in operations})
-        for step, operations in of_steps
-        if isinstance(operations.get(name), dict)
-    ]
+    complete_steps = [step for step in steps if isinstance(step.get("operations"), dict)]
+    rows = []
+    for name in sorted({name for step in complete_steps for name in step["operations"]}):
+        for step in complete_steps:
+            figures = step["operations"].get(name)
+            if isinstance(figures, dict):
+                cells = [_formatted(figures, key, shape) for key, shape in OF_OPERATION]
+                rows.append([name, _formatted(step, "users", "d"), *cells])
+    return rows
 
 
 def _limit(result: Facts, knee_step: Facts | None) -> str:
     """Say what limited the load: a saturated machine or load generator would show a knee for any platform."""
-    machine, generator, cores = (
-        (knee_step or {}).get("machine_cores"),
-        (knee_step or {}).get("generator_cores"),
-        result.get("cores"),
-    )
+    machine = (knee_step or {}).get("machine_cores")
+    generator = (knee_step or {}).get("generator_cores")
+    cores = result.get("cores")
     if not (is_number(machine) and is_number(generator) and is_number(cores)):
         return ""
     used = f"At the knee the load generator used {generator:.2f} cores, the whole machine {machine:.2f} of {cores}"

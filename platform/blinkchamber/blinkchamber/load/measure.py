@@ -96,13 +96,13 @@ def find_knee(target: Target, folder: Path, plan: Plan, progress: Callable[[str]
     steps: list[Step] = []
     reached: Knee | None = None
     for users in users_of_steps(plan.first, plan.most):
-        steps.append(_step(target, folder, plan, users))
+        steps.append(_run_step(target, folder, plan, users))
         progress(_one_line(steps[-1]))
         reached = knee(steps)
         if reached:
             break
     file = folder / KNEE_FILE
-    file.write_text(json.dumps(_described(target, plan, steps, reached), indent=1) + "\n", encoding="utf-8")
+    file.write_text(json.dumps(_knee_file_content(target, plan, steps, reached), indent=1) + "\n", encoding="utf-8")
     return file
 
 
@@ -116,7 +116,7 @@ def _one_line(step: Step) -> str:
 
 
 def concluded(file: Path) -> str:
-    """Return the result of a measurement in two lines."""
+    """Return the two lines that sum up a knee.json for the terminal."""
     result = json.loads(file.read_text(encoding="utf-8"))
     at_knee = result["knee"]
     knee_line = (
@@ -128,16 +128,19 @@ def concluded(file: Path) -> str:
     return f"{knee_line}\none core of load generator drives {per_core:.0f} requests/s of this mix"
 
 
-def _step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
+def _run_step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
     """Run Locust with this many users, and return the step's figures."""
-    requests, log = folder / f"users-{users:03d}.jsonl", folder / f"users-{users:03d}.log"
-    for earlier in (requests, log):
+    request_log = folder / f"users-{users:03d}.jsonl"
+    log = folder / f"users-{users:03d}.log"
+    for earlier in (request_log, log):
         earlier.unlink(missing_ok=True)
-    arguments, variables = headless(target, requests, users, think_s=0)
+    arguments, variables = headless(target, request_log, users, think_s=0)
     with ChildProcess("locust", [*arguments, "--mix", plan.mix], log, variables) as locust:
-        load_step.wait_for_first_request(locust, requests, START_WITHIN_S, f"Locust's first request with {users} users")
+        load_step.wait_for_first_request(
+            locust, request_log, START_WITHIN_S, f"Locust's first request with {users} users"
+        )
         try:
-            measured = load_step.measure(locust, requests, WARM_UP_S, plan.seconds)
+            measured = load_step.measure(locust, request_log, WARM_UP_S, plan.seconds)
         except PlatformError:
             raise PlatformError(f"Locust ended early; see {log}") from None
     try:
@@ -146,11 +149,11 @@ def _step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
         raise PlatformError(f"{error}; see {log}") from None
 
 
-def _described(target: Target, plan: Plan, steps: list[Step], reached: Knee | None) -> dict[str, Any]:
+def _knee_file_content(target: Target, plan: Plan, steps: list[Step], reached: Knee | None) -> dict[str, Any]:
     """Return the content of `knee.json`."""
-    at_knee = next((step for step in steps if reached and step.users == reached.users), steps[-1])
+    at_knee = next((step for step in steps if reached and step.users == reached.users), steps[-1])  # else the last
     version = "unknown"
-    with contextlib.suppress(Exception):
+    with contextlib.suppress(Exception):  # the measurement is worth storing without the version
         version = components.of(target, "identity").version()
     return {
         "format": text_files.FORMAT,

@@ -30,17 +30,19 @@ LOOK_EVERY_S = 0.25
 
 
 def needed(command: list[str], values: Mapping[str, Any]) -> int:
-    """Return the number of pods for a command; 0 if its own pod generates the load.
+    """Return the number of worker pods for a `chaosblink` command line; 0 if the run's own pod sends the load.
 
-    If `--load` is a percentage, the rate is not known before the run, so only `rates.workers` gives it pods.
+    The chart's value `rates.workers` sets the number. Without it, an absolute `--load` gets as many as its rate
+    needs. A percentage gets none, because the rate is not known before the run.
     """
     count = int((values.get(rates.RATES) or {}).get("workers", 0))
     if "--load" in command:
-        load, is_share = rates.read_load(command[command.index("--load") + 1])
-        count = count or (1 if is_share else math.ceil(load / locust.WORKER_RATE))
+        load, is_percentage = rates.read_load(command[command.index("--load") + 1])
+        if not count and not is_percentage:
+            count = math.ceil(load / locust.WORKER_RATE)
     elif "--find-load" not in command:
         return 0
-    return count if count > 1 else 0
+    return count if count > 1 else 0  # the run's own pod can do the work of one
 
 
 @contextmanager
@@ -53,16 +55,16 @@ def beside(api: Api, run: Job, count: int, options: str) -> Iterator[None]:
             for _ in range(count):
                 worker = ReleaseJob(api, ["load", "--worker-of", run.name], options, beside=run.name)
                 pods.callback(worker.remove)
-                worker.address()
+                worker.address()  # waits until the pod runs
             on_error.pop_all()
         yield
     finally:
-        with undisturbed():
+        with undisturbed():  # ignores a second Ctrl-C
             pods.close()
 
 
 def serve(api: Api, target: Target, run: str) -> None:
-    """Be a worker of each master that this Job starts, one for every experiment, until the Job ends."""
+    """Be a Locust worker for each master that the Job `run` starts, one per experiment, until the Job ends."""
     while address := _next_master(api, run):
         command = locust.alone(target, "--worker", "--master-host", address, "--loglevel", "WARNING")
         with ChildProcess("locust", command, Path(tempfile.gettempdir(), "locust.log"), locust.environment(target)):
@@ -73,9 +75,12 @@ def _next_master(api: Api, run: str) -> str:
     """Wait until the Job has a master and return its address; empty if the Job has ended."""
 
     def masters() -> list[str]:
-        pods = [each["status"] for each in api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={run}")]
-        alive = [each.get("podIP") for each in pods if each["phase"] in ("Pending", "Running")]
-        return [each for each in alive if each and _listens(each)] if alive else [""]
+        """Return the addresses of listening masters, which may be none yet; [""] ends the wait without one."""
+        statuses = [pod["status"] for pod in api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={run}")]
+        addresses = [status.get("podIP") for status in statuses if status["phase"] in ("Pending", "Running")]
+        if not addresses:
+            return [""]
+        return [address for address in addresses if address and _listens(address)]
 
     return until(masters, math.inf, "the run has a master", every=1.0)[0]
 

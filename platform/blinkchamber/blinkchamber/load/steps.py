@@ -88,7 +88,7 @@ def _percentiles(lines: list[dict[str, Any]]) -> tuple[float, float]:
     durations = sorted((line["end"] - line["start"]) / 1e6 for line in lines)
     if len(durations) == 1:
         return round(durations[0], 2), round(durations[0], 2)
-    cuts = quantiles(durations, n=20, method="inclusive")
+    cuts = quantiles(durations, n=20, method="inclusive")  # the 5th, 10th, ... 95th percentile
     return round(cuts[9], 2), round(cuts[18], 2)
 
 
@@ -121,7 +121,8 @@ def knee(steps: list[Step]) -> Knee | None:
     """Return the knee if the last step was beyond it; None while the platform has spare capacity."""
     if len(steps) < 2:
         return None
-    last, before = steps[-1], steps[:-1]
+    *before, last = steps
+    first = steps[0]
     best = max(before, key=lambda step: step.requests_per_s)
     if last.failed and not best.failed:
         return Knee(best.users, best.requests_per_s, f"{last.failed} requests failed with {last.users} users")
@@ -129,8 +130,13 @@ def knee(steps: list[Step]) -> Knee | None:
         gain = (last.requests_per_s / best.requests_per_s - 1) * 100
         why = f"throughput stopped growing: {gain:+.0f} % with {last.users} users in place of {best.users}"
         return Knee(best.users, best.requests_per_s, why)
-    if last.median_ms >= SLOWER * steps[0].median_ms:
-        within = max((s for s in before if s.median_ms < SLOWER * steps[0].median_ms), key=lambda s: s.requests_per_s)
-        why = f"the median doubled: {last.median_ms:.0f} ms with {last.users} users, {steps[0].median_ms:.0f} ms with"
-        return Knee(within.users, within.requests_per_s, f"{why} {steps[0].users}")
+    slowest_allowed_ms = SLOWER * first.median_ms
+    if last.median_ms >= slowest_allowed_ms:
+        fast_enough = [step for step in before if step.median_ms < slowest_allowed_ms]
+        best = max(fast_enough, key=lambda step: step.requests_per_s)
+        why = (
+            f"the median doubled: {last.median_ms:.0f} ms with {last.users} users, "
+            f"{first.median_ms:.0f} ms with {first.users}"
+        )
+        return Knee(best.users, best.requests_per_s, why)
     return None

@@ -1,6 +1,8 @@
 """`chaosblink load` in a cluster: runs Locust's master and workers as pods, and measures their throughput.
 
 Repeating the same load with more workers shows whether the load generator or the platform is the limit.
+
+`command_options` are the options of `chaosblink` that select the cluster.
 """
 
 from __future__ import annotations
@@ -37,10 +39,14 @@ class Load:
 
         Its log is off, because it would interleave with the statistics.
         """
-        users = str(self.users)
-        named = {"--mix": self.mix, "--users": users, "--spawn-rate": users, "--run-time": f"{self.seconds}s"}
-        named["--think-s"] = "0"
-        return [*(word for pair in named.items() for word in pair), "--headless", "--json", "--skip-log"]
+        return [
+            *("--mix", self.mix),
+            *("--users", str(self.users)),
+            *("--spawn-rate", str(self.users)),
+            *("--run-time", f"{self.seconds}s"),
+            *("--think-s", "0"),
+            *("--headless", "--json", "--skip-log"),
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +73,8 @@ def drive(api: Api, command_options: str, counts: Iterable[int], load: Load, fol
     folder.mkdir(parents=True, exist_ok=True)
     results: list[Throughput] = []
     for workers in counts:
-        results.append(_throughput(workers, _statistics(_master_output(api, command_options, workers, load))))
+        output = _master_output(api, command_options, workers, load)
+        results.append(_throughput(workers, _statistics(output)))
         say(str(results[-1]))
     file = folder / "workers.json"
     file.write_text(json.dumps({"load": asdict(load), "driven": [asdict(each) for each in results]}, indent=1) + "\n")
@@ -89,6 +96,7 @@ def _master_output(api: Api, command_options: str, workers: int, load: Load) -> 
 
 @contextmanager
 def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
+    """Yield a Job that runs `chaosblink load` with these options, and remove it afterwards."""
     job = ReleaseJob(api, ["load", *options], command_options)
     try:
         yield job
@@ -100,8 +108,9 @@ def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
 def _statistics(output: list[str]) -> list[dict[str, Any]]:
     """Return the final statistics from the master's output, one entry per kind of request."""
     try:
-        begin = output.index("[")
-        entries: list[dict[str, Any]] = json.loads("\n".join(output[begin : output.index("]", begin) + 1]))
+        begin = output.index("[")  # the JSON array's brackets are on lines of their own
+        end = output.index("]", begin)
+        entries: list[dict[str, Any]] = json.loads("\n".join(output[begin : end + 1]))
     except ValueError:
         raise PlatformError(f"Locust's master printed no statistics; its last lines: {' '.join(output[-5:])}") from None
     return entries
@@ -115,7 +124,7 @@ def _throughput(workers: int, entries: list[dict[str, Any]]) -> Throughput:
     seconds = max(each["last_request_timestamp"] for each in counted) - min(each["start_time"] for each in counted)
     return Throughput(
         workers,
-        round(succeeded[LOGIN] / seconds, 1),
-        round(sum(succeeded.values()) / seconds, 1),
-        sum(each["num_failures"] for each in counted),
+        logins_per_s=round(succeeded[LOGIN] / seconds, 1),
+        requests_per_s=round(sum(succeeded.values()) / seconds, 1),
+        failed=sum(each["num_failures"] for each in counted),
     )

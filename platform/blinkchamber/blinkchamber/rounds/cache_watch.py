@@ -1,4 +1,8 @@
-"""Records when each ZITADEL node uses its cache, because logins also succeed if it never does."""
+"""Records when each ZITADEL node uses its cache, because logins also succeed if it never does.
+
+The cache is in Redis. A round is one injection of a fault, and checkers/cache.py judges what is recorded in its
+folder.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,9 @@ def _using(target: Target) -> list[str]:
             clients: Any = master.client_list()
     except (redis.RedisError, OSError):
         return []
-    if replication["role"] != "master" or replication.get("min_slaves_good_slaves") == 0:
+    refuses_writes = replication["role"] != "master" or replication.get("min_slaves_good_slaves") == 0
+    if refuses_writes:
         return []
+    # ZITADEL reaches its cache through Lua scripts.
     names = {each["name"] for each in clients if each["idle"] == "0" and each["cmd"] in ("eval", "evalsha")}
     return sorted(name.removeprefix(NAMED) for name in names if name.startswith(NAMED))

@@ -1,4 +1,9 @@
-"""What a round does on BlinkChamber beyond what every platform gets."""
+"""What a round does on BlinkChamber beyond what every platform gets.
+
+A round is one injection of a fault under load. The engine calls the methods of `PlatformExtras` before, during and
+after it. A path, such as `vault/fresh`, names one test client: its server, and whether it opens a connection for
+each operation. Its interval and deadline are in ms. The edge is the HAProxy in front of all servers.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,8 @@ from chaosblink.waiting import until
 MOVER = "blinkchamber.cluster.move_to_worker"
 """The control that moves victims away from the control plane."""
 MOVED_WITHIN_S, ENDED_WITHIN_S = 600.0, 60.0
-EVENT, EVENT_DEADLINE = 200, 20000
+"""Seconds for a move, and then for its process to end."""
+EVENT_INTERVAL, EVENT_DEADLINE = 200, 20000
 """Milliseconds between two events, and for which the delivery of each is awaited."""
 EDGE_PATHS = dict.fromkeys(("vault/persistent", "vault/fresh", "postgresql/persistent", "postgresql/fresh"), 100)
 """All paths through the edge besides logins and its Redis entrance, at most as often as in that store's own
@@ -41,7 +47,7 @@ def special_paths(component: str, whole_node: bool = False) -> list[PathSpec]:
     if whole_node:
         return [PathSpec(path, interval, DEADLINE) for path, interval in NODE_PATHS.items()]
     if component == "eventrelay":
-        return [PathSpec("eventrelay/persistent", EVENT, EVENT_DEADLINE)]
+        return [PathSpec("eventrelay/persistent", EVENT_INTERVAL, EVENT_DEADLINE)]
     if component == "edge":
         through = {**EDGE_PATHS, f"{EDGE_REDIS}/fresh": 50}
         return [PathSpec(path, interval, DEADLINE) for path, interval in through.items()]
@@ -49,17 +55,19 @@ def special_paths(component: str, whole_node: bool = False) -> list[PathSpec]:
 
 
 class PlatformExtras(Extras):
-    """Seeded users and mail, moves to a worker, the cache, monitoring and events.
+    """BlinkChamber's additions: its test users, moves to a worker node, and records of cache, monitoring and events.
 
     The Chaos Toolkit's probes need only the users, so the other modules are imported on demand.
     """
 
     @cached_property
     def servers_move(self) -> bool:
+        """Whether a server may come back at another address, as a pod does."""
         return self.target.kind != "local"
 
     @cached_property
     def secrets(self) -> str:
+        """The folder with the platform's secret files."""
         return str(self.target.secret_file("user-password").parent)
 
     @cached_property
@@ -67,20 +75,26 @@ class PlatformExtras(Extras):
         return str(self.target.ca_file)
 
     def background(self) -> list[str]:
-        further = [name for name, server in self.target.settings.get("servers", {}).items() if server.get("part")]
-        return ["edge", "eventrelay", *further]
+        """Return the components whose roles are watched only while they are under fault."""
+        optional = [name for name, server in self.target.settings.get("servers", {}).items() if server.get("part")]
+        return ["edge", "eventrelay", *optional]
 
     def cores_under_load(self) -> float:
+        """Return the cores that the servers need under the usual load: more with ZITADEL than with our imitation."""
         return 0.8 if runs_program(self.target.settings) else 0.45
 
     def services(self) -> Services:
+        """Return the addresses and accounts of all services, including the test users' logins and mail."""
         return self.target.services() | routes.services_of_users(self.target)
 
     def focus_paths(self, component: str, whole_node: bool) -> list[PathSpec]:
         return special_paths(component, whole_node)
 
     def prepare(self, controls: list[dict[str, Any]], folder: Path) -> bool:
-        """Move the victims of node faults to workers; PlatformError on failure."""
+        """Run the experiment's controls that move victims to workers, and return whether it has any.
+
+        PlatformError if a move fails.
+        """
         providers = [control.get("provider", {}) for control in controls]
         moves = [each for each in providers if each.get("module") == MOVER]
         for provider in moves:
@@ -92,11 +106,13 @@ class PlatformExtras(Extras):
     def _move(self, command: list[str], log: Path) -> None:
         with ChildProcess("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": self.target.name}) as move:
             until(lambda: move.ended, MOVED_WITHIN_S, "the victims are on workers", every=0.2)
-            if move.wait(ENDED_WITHIN_S):
-                move.check()
+            exit_code = move.wait(ENDED_WITHIN_S)
+            if exit_code:
+                move.check()  # raises with the end of its log
 
     @contextmanager
     def watching(self, component: str, folder: Path) -> Iterator[None]:
+        """Record logins through ZITADEL's forms, and its use of the cache, during the block."""
         from blinkchamber.rounds import cache_watch, forms_watch
 
         has_forms = runs_program(self.target.settings)
@@ -105,7 +121,10 @@ class PlatformExtras(Extras):
             yield
 
     def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
-        """Read the monitoring and the events. Every server gets a log file, even if it has said nothing."""
+        """Store the monitoring's data and the events since `since` (Unix time), and give every server a log file.
+
+        `writers` is the configuration of the round's clients.
+        """
         from blinkchamber.clients.events import event_reads
         from blinkchamber.rounds.monitored import monitored
 

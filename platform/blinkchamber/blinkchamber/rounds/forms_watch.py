@@ -1,4 +1,7 @@
-"""Logs in through ZITADEL's forms now and then. They cost too much CPU to be the prober that times an outage."""
+"""Logs in through ZITADEL's HTML forms every few seconds of a round, which is one injection of a fault.
+
+Such logins cost too much CPU to time an outage with them. They only show that the forms work again after the fault.
+"""
 
 from __future__ import annotations
 
@@ -28,18 +31,22 @@ _PAUSE_S, _WITHIN_S = 5.0, 10.0
 @contextmanager
 def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
     """Record a login before the block, one after each pause during it, and one at its end."""
-    users, edges, trust = itertools.cycle(people(route)), turns(route.address), route.trust()
+    users = itertools.cycle(people(route))
+    proxy_addresses = turns(route.address)  # each login starts with another one
+    tls_context = route.trust()
 
     def record() -> None:
-        start, reason = time.monotonic_ns(), ""
-        attempt = Attempt(f"forms-{start}", start, start, _WITHIN_S)
+        start = time.monotonic_ns()
+        reason = ""  # why it has failed
+        attempt = Attempt(id=f"forms-{start}", due=start, start=start, deadline_s=_WITHIN_S)
         try:
-            login = drive(route, edges, trust, login_forms.login(next(users)), attempt)
+            login = drive(route, proxy_addresses, tls_context, login_forms.login(next(users)), attempt)
             asyncio.run(asyncio.wait_for(login, _WITHIN_S))
         except FAILURES as error:
             reason = str(error) if isinstance(error, LoginFailed) else f"{attempt.step}:{type(error).__name__}"
         outcome: Outcome = "fail" if reason else "ok"
-        done = Operation("forms", "login", attempt.id, start, start, time.monotonic_ns(), outcome, reason)
+        end = time.monotonic_ns()
+        done = Operation("forms", "login", attempt.id, due=start, start=start, end=end, outcome=outcome, reason=reason)
         write_lines(folder / FORM_LOGINS, [done])
 
     record()

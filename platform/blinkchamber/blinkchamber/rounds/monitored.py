@@ -1,4 +1,7 @@
-"""Reads from the platform's own monitoring what happened in a round: delivered alerts, and metrics of promises."""
+"""Reads from the platform's own monitoring what happened in a round: delivered alerts, and metrics of promises.
+
+A round is one injection of a fault. A promise is a guarantee that a checker judges; some bound a PromQL expression.
+"""
 
 from __future__ import annotations
 
@@ -19,30 +22,32 @@ def monitored(target: Target, experiment: str, since: float) -> list[Event]:
 
     The first event says whether monitoring is deployed; its `why` names data that could not be read.
     """
-    now, began = time.monotonic_ns(), time.time()
+    now = time.monotonic_ns()
+    now_unix = time.time()
     if not target.instances(Prometheus.name) or not target.instances(Receiver.name):
         return [Event(now, "monitoring", {"deployed": False, "why": "monitoring is not deployed"})]
 
-    def at(moment: float) -> int:
-        return now - int((began - moment) * 1e9)
+    def monotonic_ns(unix_time: float) -> int:
+        return now - int((now_unix - unix_time) * 1e9)
 
-    found, why = [], ""
+    events = []
+    why = ""
     try:
-        found += [Event(at(alert.pop("at")), "alert", alert) for alert in Receiver(target).alerts(since)]
-        found += [Event(at(moment), "sample", data) for moment, data in _samples(target, experiment, since)]
+        events += [Event(monotonic_ns(alert.pop("at")), "alert", alert) for alert in Receiver(target).alerts(since)]
+        events += [Event(monotonic_ns(at), "sample", data) for at, data in _samples(target, experiment, since)]
     except PlatformError as error:
         why = str(error)
-    return [Event(now, "monitoring", {"deployed": True, "why": why}), *found]
+    return [Event(now, "monitoring", {"deployed": True, "why": why}), *events]
 
 
 def _samples(target: Target, experiment: str, since: float) -> Iterator[tuple[float, dict[str, object]]]:
-    """Yield the metrics that this experiment's promises use."""
-    asked = {
+    """Yield the Unix time and the data of each sample of the expressions that this experiment's promises use."""
+    expressions = {
         str(promise.arguments["expression"])
         for promise in promises.load()
         if promise.checker == "metric" and experiment in promise.experiments
     }
-    for expression in sorted(asked):
+    for expression in sorted(expressions):
         for series in Prometheus(target).query(expression, start=since, end=time.time(), step=STEP_S):
             name = ", ".join(f"{label}={value}" for label, value in sorted(series["metric"].items()))
             for moment, value in series["values"]:

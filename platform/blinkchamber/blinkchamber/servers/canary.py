@@ -27,8 +27,10 @@ class Canary:
     """The last login and its result."""
 
     def __init__(self, route: LoginRoute) -> None:
-        self._route, self._lock = route, threading.Lock()
-        self._last_login, self._text = -FRESH_S, ""
+        self._route = route
+        self._lock = threading.Lock()
+        self._last_login = -FRESH_S
+        self._text = ""
 
     def metrics(self) -> str:
         """Log in, unless the last login is recent, and return the result in Prometheus' format."""
@@ -52,12 +54,15 @@ class Canary:
 def main() -> None:
     """Serve at ADDRESS and PORT until the process is ended."""
     variables = os.environ
+    # The edges are the HAProxy instances in front of the login server, listed as `name=address name=address`.
     edges = ",".join(server.partition("=")[2] for server in variables["EDGE_SERVERS"].split())
-    secrets = (f"{variables['SECRETS']}/user-password", f"{variables['SECRETS']}/login-client-token")
+    password_file = f"{variables['SECRETS']}/user-password"
+    token_file = f"{variables['SECRETS']}/login-client-token"
     port = int(variables.get("EDGE_PORT", HTTPS))
     file = Path(variables["SECRETS"], "client-ids")  # missing on a platform from an earlier release
     ids = json.loads(file.read_text()) if file.exists() else {}
-    exporter(Canary(LoginRoute(edges, port, f"{variables['TLS']}/ca.crt", *secrets, **ids)).metrics).serve_forever()
+    route = LoginRoute(edges, port, f"{variables['TLS']}/ca.crt", password_file, token_file, **ids)
+    exporter(Canary(route).metrics).serve_forever()
 
 
 if __name__ == "__main__":

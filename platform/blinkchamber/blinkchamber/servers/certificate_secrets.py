@@ -22,7 +22,7 @@ PLACES = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in
 
 
 class Secrets:
-    """The counterpart of `certificates.Folders` for a cluster."""
+    """The certificates of a cluster. The protocol `certificates.CertificateStore` documents its members."""
 
     look_s = 15.0
     seen_s = 100.0
@@ -35,9 +35,10 @@ class Secrets:
         return x509.load_pem_x509_certificates(self._api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
 
     def trust(self, authorities: list[x509.Certificate]) -> None:
-        """Write the suite's copy last, because `trusted` reads it.
+        """Make every server trust exactly these CAs.
 
-        Restart the injector, which reads the CA for its pods only at start.
+        The test suite's namespace comes last, because `trusted` reads its copy. The Vault Agent Injector is
+        restarted, because it reads the CA for its pods only when it starts.
         """
         pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
         for server in self.certificates():

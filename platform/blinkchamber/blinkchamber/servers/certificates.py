@@ -69,7 +69,7 @@ class Folders:
         return x509.load_pem_x509_certificates((self._state / "ca.crt").read_bytes())
 
     def trust(self, authorities: list[x509.Certificate]) -> None:
-        """Write the suite's copy last, because `trusted` reads it."""
+        """Write every server's CA file. The test suite's copy comes last, because `trusted` reads it."""
         pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
         for file in (*self._state.glob("instances/*/tls/ca.crt"), self._state / "ca.crt"):
             replace(file, pem)
@@ -87,7 +87,8 @@ class Folders:
 
 def replace(file: Path, text: bytes) -> None:
     """Replace a file atomically and keep its owner and mode."""
-    old, part = file.stat(), file.with_name(f"{file.name}.new")
+    old = file.stat()
+    part = file.with_name(f"{file.name}.new")
     part.unlink(missing_ok=True)
     with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as written:
         os.fchown(written.fileno(), old.st_uid, old.st_gid)
@@ -110,7 +111,10 @@ class Signer:
     """Vault's PKI engine, at the first server that answers."""
 
     def __init__(self, servers: list[str], ca_file: str, password: str, hours: float) -> None:
-        self._servers, self._ca_file, self._password, self._hours = servers, ca_file, password, hours
+        self._servers = servers
+        self._ca_file = ca_file
+        self._password = password
+        self._hours = hours  # the lifetime of a new certificate
 
     def sign(self, old: x509.Certificate) -> tuple[bytes, bytes, x509.Certificate]:
         """Return a new certificate with the same names and addresses, its key, and the CA that signed it."""
@@ -156,10 +160,11 @@ class Signer:
 class Renewal:
     """Takes one step at a time, derived from the files, so that it can continue after any interruption."""
 
-    def __init__(self, place: CertificateStore, signer: Signer) -> None:
-        self._place, self._signer = place, signer
+    def __init__(self, store: CertificateStore, signer: Signer) -> None:
+        self._store = store
+        self._signer = signer
         self._changed_at = time.monotonic()
-        self._seen = place.certificates()
+        self._certificates = store.certificates()
 
     def next_authority(self) -> None:
         """Create another CA and make every server trust it; `look` does the rest."""
@@ -167,39 +172,41 @@ class Renewal:
 
     def look(self) -> None:
         """Renew certificates after two thirds of their lifetime, or if an old CA signed them; then drop that CA."""
-        if time.monotonic() - self._changed_at < self._place.seen_s:
-            return
-        authorities, self._seen = self._place.trusted(), self._place.certificates()
-        old = {name: one for name, one in self._seen.items() if due(one) or not signed(one, authorities[-1])}
-        if due(authorities[-1]):
+        if time.monotonic() - self._changed_at < self._store.seen_s:
+            return  # some servers may not have read the last change yet
+        authorities = self._store.trusted()
+        self._certificates = self._store.certificates()
+        newest = authorities[-1]
+        old = {name: one for name, one in self._certificates.items() if due(one) or not signed(one, newest)}
+        if due(newest):
             self.next_authority()
         elif old:
             self._renew(old, authorities)
-        elif authorities[1:]:
-            self._place.trust(authorities[-1:])
+        elif len(authorities) > 1:
+            self._store.trust([newest])
             self._changed("the old CA is no longer trusted")
 
     def metrics(self) -> str:
         """Return when each server's certificate expires, in Prometheus' format."""
-        ends = {name: one.not_valid_after_utc.timestamp() for name, one in self._seen.items()}
+        ends = {name: one.not_valid_after_utc.timestamp() for name, one in self._certificates.items()}
         return "".join(f'certificate_ends_seconds{{server="{name}"}} {expiry:.0f}\n' for name, expiry in ends.items())
 
     def _renew(self, old: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
         """Give servers new certificates, but first make sure that Vault signs with the newest trusted CA."""
         for name, certificate in old.items():
             renewed, key, authority = self._signer.sign(certificate)
-            if authority != trusted[-1]:
-                if authority in trusted:  # the new CA only had to wait until all servers trust it
-                    self._signer.sign_by(trusted[-1])
-                else:  # something else has changed it
-                    self._trust(authority)
-                break
-            self._place.install(name, renewed, key)
-        else:
-            self._changed(f"renewed: {', '.join(old)}")
+            if authority == trusted[-1]:
+                self._store.install(name, renewed, key)
+                continue
+            if authority in trusted:  # Vault still signs with the old CA, and all servers trust the new one by now
+                self._signer.sign_by(trusted[-1])
+            else:  # someone else has given Vault another CA
+                self._trust(authority)
+            return  # a later `look` continues
+        self._changed(f"renewed: {', '.join(old)}")
 
     def _trust(self, authority: x509.Certificate) -> None:
-        self._place.trust([*self._place.trusted(), authority])
+        self._store.trust([*self._store.trusted(), authority])
         self._changed("a new CA is trusted")
 
     def _changed(self, what: str) -> None:
@@ -214,7 +221,8 @@ def _reference(name: str) -> str:
 
 def due(certificate: x509.Certificate) -> bool:
     """Return whether two thirds of its lifetime have passed."""
-    begins, ends = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    begins = certificate.not_valid_before_utc
+    ends = certificate.not_valid_after_utc
     return datetime.datetime.now(datetime.UTC) >= begins + (ends - begins) * 2 / 3
 
 
@@ -230,7 +238,7 @@ def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
 def store_for(variables: Mapping[str, str]) -> CertificateStore:
     """Return the certificates that a process with this environment manages."""
     if "KUBERNETES_SERVICE_HOST" not in variables:
-        return Folders(Path(variables["TLS"]).parents[2])
+        return Folders(Path(variables["TLS"]).parents[2])  # $TLS is STATE/instances/NAME/tls
     from blinkchamber.servers.certificate_secrets import Secrets
     from chaosblink.platforms.kubernetes.api import of_this_pod
 
@@ -244,14 +252,14 @@ def main() -> None:
     servers = [server.partition("=")[2] for server in variables["VAULT_SERVERS"].split()]
     password = Path(variables["SECRETS"], "vault-certificates-password").read_text()
     signer = Signer(servers, f"{variables['TLS']}/ca.crt", password, float(variables.get("CERTIFICATE_HOURS", "24")))
-    place = store_for(variables)
-    renewal = Renewal(place, signer)
+    store = store_for(variables)
+    renewal = Renewal(store, signer)
     # A handler would not end the wait below if one of the exporter's threads received the signal.
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
     threading.Thread(target=exporter(renewal.metrics).serve_forever, daemon=True).start()
     wants_new_ca = False
     while True:
-        wants_new_ca = bool(signal.sigtimedwait([signal.SIGUSR1], place.look_s)) or wants_new_ca
+        wants_new_ca = bool(signal.sigtimedwait([signal.SIGUSR1], store.look_s)) or wants_new_ca
         try:
             if wants_new_ca:
                 renewal.next_authority()
