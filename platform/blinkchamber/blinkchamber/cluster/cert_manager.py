@@ -13,13 +13,15 @@ NAMESPACES = sorted({namespace for namespace, _, _ in generated.CERTIFICATES})
 
 
 def wanted(api: Api, authority: str) -> list[Json]:
-    """Return the certificates that cert-manager should renew.
+    """Create the issuers' Secrets if possible, and return the certificates that cert-manager should renew.
 
-    Empty if it is not installed, or if Vault has not got the CA's key, which it gets when the platform is installed.
+    `authority` is the CA's certificate as PEM. The list is empty if cert-manager is not installed, or if Vault has
+    not got the CA's key, which it gets when the platform is installed.
     """
     if not generated.has_api_group(api, VERSION.removeprefix("/apis/")):
         return []
-    if "ca.pem" in api.secret(*chart_names.VAULT_INIT):
+    vault_has_ca_key = "ca.pem" in api.secret(*chart_names.VAULT_INIT)
+    if vault_has_ca_key:
         password = api.secret("blinkchamber", chart_names.SECRETS)["vault-certificates-password"]
         for namespace in NAMESPACES:
             generated.put_secret(api, namespace, ISSUER, {"secret-id": password, "ca.crt": authority.encode()})
@@ -33,7 +35,9 @@ def wanted(api: Api, authority: str) -> list[Json]:
 
 def trust(api: Api, authorities: bytes) -> None:
     """Make the issuers, if there are any, trust these CAs (PEM)."""
-    for namespace in NAMESPACES if _has_issuers(api) else ():
+    if not _has_issuers(api):
+        return
+    for namespace in NAMESPACES:
         generated.put_secret(api, namespace, ISSUER, {"ca.crt": authorities})
 
 

@@ -21,12 +21,12 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
     """
     child = None
     try:
-        with postponed():
+        with postponed():  # an interrupt in here would leave a process that we cannot end
             child = subprocess.Popen(command, env=variables)
         return child.wait()
     except BaseException:
         if child:
-            with undisturbed():
+            with undisturbed():  # ignores a second Ctrl-C
                 _end_with_descendants(child.pid)
                 child.wait()
         raise
@@ -34,11 +34,12 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
 
 def _end_with_descendants(pid: int) -> None:
     try:
-        alive = [first := psutil.Process(pid), *first.children(recursive=True)]
+        parent = psutil.Process(pid)
+        alive = [parent, *parent.children(recursive=True)]
     except psutil.NoSuchProcess:
         return
     for end in (psutil.Process.terminate, psutil.Process.kill):
         for process in alive:
             with suppress(psutil.Error):
                 end(process)
-        alive = psutil.wait_procs(alive, ENDS_WITHIN_S)[1]
+        _, alive = psutil.wait_procs(alive, ENDS_WITHIN_S)

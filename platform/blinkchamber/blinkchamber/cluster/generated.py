@@ -1,6 +1,9 @@
 """Generates the passwords and certificates of a release as Kubernetes Secrets, which the chart only mounts.
 
 They are created before the first installation, and later installations keep them.
+
+The core servers are Vault, PostgreSQL, Redis, identity (the login server), the event relay and the edge (HAProxy).
+The namespace `chaosblink` is for the test suite, and the injector is the Vault Agent Injector.
 """
 
 from __future__ import annotations
@@ -62,6 +65,7 @@ _CORE_SECRETS: dict[str, tuple[str, ...]] = {
     "ingress": ("redis-password",),
     "mail": (),
     "chaosblink": (
+        # The secrets with which the suite asks each kind of server for its role.
         *(name for kind in ALL.values() for name in kind.question.needs if name != CA_FILE),
         "postgres-password",
         "zitadel-password",
@@ -73,14 +77,18 @@ _CORE_SECRETS: dict[str, tuple[str, ...]] = {
 }
 """The secrets of the core's servers, by namespace."""
 SECRETS_BY_NAMESPACE = {
-    place: (*names, *{name for entry in SERVERS.values() if entry["namespace"] == place for name in entry["secrets"]})
-    for place, names in _CORE_SECRETS.items()
+    namespace: (
+        *names,
+        *{name for entry in SERVERS.values() if entry["namespace"] == namespace for name in entry["secrets"]},
+    )
+    for namespace, names in _CORE_SECRETS.items()
 }
 """Namespace -> exactly the secrets that its pods mount. vault-setup adds the suite's login to Vault."""
 
 LIFETIME = datetime.timedelta(days=397)
 """The lifetime of the CA, and of certificates that Vault does not renew."""
 RENEW_BEFORE = datetime.timedelta(days=30)
+"""A CA that expires sooner than this is replaced."""
 
 SERVICES = {
     "postgresql": ("*.postgresql-ha-postgresql",),
@@ -116,22 +124,22 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
 def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
     """Create missing secrets in all namespaces, reusing values from other namespaces, and return the number created."""
     existing = {namespace: secret_or_none(api, namespace, SECRET) for namespace in SECRETS_BY_NAMESPACE}
-    values: dict[str, bytes] = {}
+    values: dict[str, bytes] = {}  # a secret has the same value in every namespace
     for data in existing.values():
         values |= data or {}
     # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
-    fresh = secret_files.fresh(
-        chain(*SECRETS_BY_NAMESPACE.values()), generated_ids and "login-client-token" not in values
-    )
+    is_new_platform = "login-client-token" not in values
+    fresh = secret_files.fresh(chain(*SECRETS_BY_NAMESPACE.values()), generated_ids and is_new_platform)
+    values = fresh | values
     created = 0
     for namespace, names in SECRETS_BY_NAMESPACE.items():
-        missing = {
-            name: values.setdefault(name, fresh[name]) for name in names if name not in (existing[namespace] or {})
-        }
+        present = existing[namespace] or {}
+        missing = {name: values[name] for name in names if name not in present}
         created += len(missing)
         if missing:
             put_secret(api, namespace, SECRET, missing)
-    if secret_or_none(api, *chart_names.VAULT_INIT) is None:  # create it empty, because the Job may only update it
+    # The Job that sets up Vault stores its keys in this Secret. It may only update it, so we create it empty.
+    if secret_or_none(api, *chart_names.VAULT_INIT) is None:
         put_secret(api, *chart_names.VAULT_INIT, {})
     return created
 
@@ -145,8 +153,8 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     authority = _authority_in_use(api)
     if authority and all(secret_or_none(api, namespace, name) for namespace, name, _ in CERTIFICATES):
         return authority, False
-    vault_gets_key = renewed and not secret_or_none(api, *chart_names.VAULT_INIT)
-    new_authority = Authority("blinkchamber", LIFETIME, vault_gets_key)
+    vault_gets_key = renewed and not secret_or_none(api, *chart_names.VAULT_INIT)  # empty until Vault is set up
+    new_authority = Authority("blinkchamber", LIFETIME, renewed=vault_gets_key)
     for namespace, name, names in CERTIFICATES:
         put_secret(api, namespace, name, new_authority.files(["127.0.0.1"], list(names)), TLS)
     if vault_gets_key:

@@ -1,4 +1,8 @@
-"""Tells the scripts that build a kind cluster's images which ones a platform with given values needs."""
+"""Tells the scripts that build a kind cluster's images which ones a platform with given values needs.
+
+`overrides` are the user's values for the Helm chart. Each entry of the chart's `servers` has an image of its own
+name, unless it names another one.
+"""
 
 from __future__ import annotations
 
@@ -18,15 +22,16 @@ def variables(
         "ZITADEL": zitadel_program.for_image(values, progress),
         "HASHICORP_VAULT": vault_program.choose(values, progress),
     }
-    return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
+    paths = {name: str(path or "") for name, path in programs.items()}
+    return {"LEFT_OUT": " ".join(unused(context, overrides)), **paths}
 
 
 def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
     """Return the images of servers that are switched off, not for clusters, or part of another image."""
     wanted = complete(release_values(context, overrides, None))
-    used = {
-        server.get("image", name)
-        for name, server in wanted["servers"].items()
-        if wanted.get(server.get("part", ""), {}).get("enabled", True) and server.get("onlyOn") != "local"
-    }
-    return sorted(set(wanted["servers"]) - used - set(wanted["images"]))
+    used = set(wanted["images"])  # the core's images are always needed
+    for name, server in wanted["servers"].items():
+        is_enabled = wanted.get(server.get("part", ""), {}).get("enabled", True)
+        if is_enabled and server.get("onlyOn") != "local":
+            used.add(server.get("image", name))
+    return sorted(set(wanted["servers"]) - used)

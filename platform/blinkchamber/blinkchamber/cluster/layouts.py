@@ -26,8 +26,8 @@ PRODUCTS = (
     PodLayout({NAME: "vault", "component": "server"}, "vault", "vault"),  # vault-helm 0.34.1
     PodLayout({NAME: "openbao", "component": "server"}, "vault", "openbao"),  # openbao-helm 0.29.2
     PodLayout({NAME: "zitadel", COMPONENT: "start"}, "identity", "zitadel"),  # zitadel-charts 9.34.0
-    # Mailu's chart 2.7.1 names its components like the stand-in's, but the suite has no clients for Mailu.
-    PodLayout({NAME: "mailu"}, "", ""),
+    # Mailu's chart 2.7.1 uses the same component labels as our own mail servers, but the suite has no clients for it.
+    PodLayout({NAME: "mailu"}, component="", container=""),
 )
 
 
@@ -37,4 +37,4 @@ def layout_for(labels: Mapping[str, str]) -> PodLayout:
         if layout.labels.items() <= labels.items():
             return layout
     component = labels.get(COMPONENT, "")
-    return PodLayout({COMPONENT: component}, component, component)
+    return PodLayout({COMPONENT: component}, component=component, container=component)

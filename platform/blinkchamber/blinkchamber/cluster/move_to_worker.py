@@ -3,6 +3,8 @@
 A node fault on the control plane would also hit Kubernetes itself. A run makes the move before its clients start
 (`python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, in JSON), because the checkers would take it for part of the
 round.
+
+A round is one injection of a fault under load. `victim` is a selector such as `postgresql/primary`.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ MOVED_S = 60.0
 @contextmanager
 def outside_the_round() -> Iterator[None]:
     """Record no events inside this block, because preparations are not part of a round."""
-    folder = os.environ.pop(ROUND, None)
+    folder = os.environ.pop(ROUND, None)  # faults record their events in the folder that this variable names
     try:
         yield
     finally:
@@ -58,12 +60,12 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             return
         target = open_target()
         component = components.of(target, victim.partition("/")[0])
-        with holding(target), outside_the_round():
+        with holding(target), outside_the_round():  # `holding` keeps other runs away
             inject(target, fault, victim)
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)
     except (ActivityFailed, PlatformError, Timeout) as error:
-        raise InterruptExecution(f"{NOTHING_DONE}{error}") from None
+        raise InterruptExecution(f"{NOTHING_DONE}{error}") from None  # the prefix says that the round has not begun
     logger.info(f"{victim} was moved away from the control plane first")
 
 

@@ -1,4 +1,7 @@
-"""Checks that the victim of a node fault runs on a worker node, for the probe and the control that need this."""
+"""Checks that the victim of a node fault runs on a worker node, for the probe and the control that need this.
+
+A node fault on the control plane would also hit Kubernetes itself. `victim` is a selector such as `vault/active`.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ def on_a_worker(victim: str) -> bool:
     """Return whether no instance of `victim` is on the control plane; ActivityFailed outside a cluster."""
     from chaosblink.platforms.kubernetes import changes
 
-    with failing():
+    with failing():  # turns our errors into Chaos Toolkit's ActivityFailed
         target = open_target()
         if not in_cluster(target):
             raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")

@@ -1,4 +1,9 @@
-"""The Helm release `blinkchamber`: installs, upgrades, rolls back, uninstalls and tests it on the selected cluster."""
+"""The Helm release `blinkchamber`: installs, upgrades, rolls back, uninstalls and tests it on the selected cluster.
+
+`chosen` values are those that we pass to Helm, and `complete` adds the chart's defaults. `laid_over(a, b)` merges
+values, and `b` wins. `within` is a time in seconds. The stand-in is our imitation of ZITADEL, which runs unless
+`runs_program` is true.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +47,7 @@ KIND = "kind"
 WITHIN_S = 600
 """Timeout of an installation or upgrade in seconds; with local images on two cores it takes a fraction of this."""
 WEBHOOK = "blinkchamber/templates/injector-webhook.yaml"
+"""The template of the Vault Agent Injector's webhook."""
 WEBHOOKS = generated.WEBHOOKS
 POD_SECURITY = "pod-security.kubernetes.io/enforce"
 
@@ -69,8 +75,9 @@ def default_values(context: str, zitadel: bool = False) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind(context):
         return {}
-    of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))
-    return laid_over(of_kind, fitting(KIND, this_machine(), zitadel))
+    of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))  # `cheap`: lighter security
+    parts_that_fit = fitting(KIND, this_machine(), zitadel)
+    return laid_over(of_kind, parts_that_fit)
 
 
 def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
@@ -79,11 +86,13 @@ def values(context: str, overrides: tuple[str, ...], images_file: Path | None, u
     For an upgrade the usual ones are omitted, because they must not override values given earlier. PlatformError if the
     result is invalid together with the chart's own values.
     """
-    chosen = {} if upgrade else default_values(context, runs_program(overridden({}, overrides)))
+    chosen: dict[str, Any] = {}
+    if not upgrade:
+        chosen = default_values(context, zitadel=runs_program(overridden({}, overrides)))
     if images_file:
         chosen = laid_over(chosen, images(images_file))
     chosen = with_text_variables(overridden(chosen, overrides))
-    complete(chosen)
+    complete(chosen)  # only to check them
     return chosen
 
 
@@ -115,7 +124,7 @@ class Release:
         if status:
             self._progress(f"an earlier installation is {status}: removed first")
             with self._helm_action("uninstall") as client:
-                client.uninstall(120)
+                client.uninstall(within=120)
         if is_kind(self.api.cluster):
             self._progress(summary(KIND, this_machine(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
@@ -146,30 +155,33 @@ class Release:
         """
         if not self.helm_status():
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
-        before = laid_over(
-            laid_over(default_values(self.api.cluster), security_of(self.all_values())), self.chosen_values()
-        )
+        deployed_security = security_of(self.all_values())
+        before = laid_over(laid_over(default_values(self.api.cluster), deployed_security), self.chosen_values())
         chosen = with_text_variables(laid_over(before, chosen))
-        if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):  # as in a copy of values.yaml
+        # An empty `vault.product`, as in a copy of values.yaml, must not turn HashiCorp Vault into OpenBao.
+        if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):
             chosen = laid_over(chosen, {"vault": {"product": "vault"}})
         _refuse_impossible_upgrade(before, chosen)
         chosen = laid_over(chosen, self._ensure_generated(chosen))
         take_over_fields(Applier(self.api), rendered(chosen))
         with self._helm_action("upgrade") as client:
             client.upgrade(CHART, chosen, within)
-        if runs_program(chosen):  # the Vault of an earlier release's stand-in has no role for the set-up
+        # Only for ZITADEL itself: if an earlier release installed a stand-in, Vault lacks the role for the set-up.
+        if runs_program(chosen):
             self._set_up_identity(complete(chosen), within)
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
-        self.helm_status()
+        self.helm_status()  # refuses a release of another chart
         take_over_fields(Applier(self.api), rendered(self.chosen_values(revision)))
-        earlier_ca = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
+        earlier_values = self.chosen_values(revision or max(1, self.revision() - 1))
+        earlier_ca = earlier_values.get("tls", {}).get("caBundle")
         current_ca = generated.bundle_in_use(self.api)
         if not earlier_ca or current_ca in ("", earlier_ca):
             self._roll_back(revision, within)
             return
-        # Helm refuses to overwrite the renewed webhook, and with the earlier CA no identity pod can be created.
+        # The CA has been replaced since. Helm refuses to overwrite the new one in the injector's webhook, so we put the
+        # earlier one back for the rollback. No identity pod can be created with it, so we wait only afterwards.
         generated.put_webhook_ca(self.api, earlier_ca)
         try:
             self._roll_back(revision, within, wait=False)
@@ -183,7 +195,7 @@ class Release:
 
     def uninstall(self, purge: bool = False, within: int = 180) -> None:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
-        self.helm_status()
+        self.helm_status()  # refuses a release of another chart
         with self._helm_action("uninstall") as client:
             client.uninstall(within)
         with suppress(Missing):  # Helm leaves the pod of its test
@@ -211,7 +223,8 @@ class Release:
     def helm_status(self) -> str:
         """Return Helm's status of the newest revision (deployed, failed, pending-install, ...); empty without one.
 
-        PlatformError if the release is of another chart. The owner's has the same name, but no event relay.
+        PlatformError if the release is of another chart. The production platform that BlinkChamber imitates uses the
+        same release name, but its values have no `eventrelay`.
         """
         try:
             status = self._helm.status()
@@ -249,6 +262,7 @@ class Release:
     def _ensure_generated(self, chosen: dict[str, Any]) -> dict[str, Any]:
         """Create missing secrets and certificates, and return the values below `tls` that refer to them."""
         all_values = complete(chosen)
+        # whether Vault renews the certificates
         renewed = all(
             part["enabled"] for part in (all_values["certificates"], all_values["vault"], all_values["vault"]["setup"])
         )
@@ -261,23 +275,29 @@ class Release:
         authority, created = generated.ensure_certificates(self.api, renewed)
         self._progress(f"secrets: {new_secrets} made; certificates: {'made' if created else 'kept'}")
         certificates = cert_manager.wanted(self.api, authority) if renewed and all_values["tls"]["certManager"] else []
-        bundle, before = base64.b64encode(authority.encode()).decode(), all_values["tls"]
+        bundle = base64.b64encode(authority.encode()).decode()
+        before = all_values["tls"]
+        # A new checksum restarts the servers. They need no restart for a renewed CA, which they read by themselves.
         checksum = _checksum(bundle)
-        if renewed and not created and before["caBundle"]:  # running servers have read a renewed CA by themselves
+        if renewed and not created and before["caBundle"]:
             checksum = before.get("caChecksum") or _checksum(before["caBundle"])
         return {"tls": {"caBundle": bundle, "caChecksum": checksum, "certificates": certificates}}
 
     def _create_namespaces(self, allow_chaos: bool) -> None:
         """Create the missing namespaces. One that the user has made keeps its Pod Security level, and is not purged."""
         for name in generated.SECRETS_BY_NAMESPACE:
-            labels = dict([chart_names.PART_OF])
-            if name != names.NAMESPACE:
-                labels[POD_SECURITY] = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
-                with suppress(Missing):
-                    self.api.namespace(name)
-                    labels = {}
-                labels |= {names.LABEL: names.ALLOWED} if allow_chaos else {}
+            labels = dict([chart_names.PART_OF]) if name == names.NAMESPACE else self._labels_for(name, allow_chaos)
             self.api.put(f"{CORE}/namespaces", {"metadata": {"name": name, "labels": labels}})
+
+    def _labels_for(self, namespace: str, allow_chaos: bool) -> dict[str, str]:
+        """Return the labels to add to a namespace of servers. Only a new one is marked as ours."""
+        labels = {}
+        try:
+            self.api.namespace(namespace)
+        except Missing:
+            level = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"
+            labels = dict([chart_names.PART_OF, (POD_SECURITY, level)])
+        return labels | ({names.LABEL: names.ALLOWED} if allow_chaos else {})
 
     def _apply_webhook(self, chosen: dict[str, Any]) -> None:
         """Create the injector's webhook before Helm does, but owned by Helm.
@@ -292,7 +312,8 @@ class Release:
     @contextmanager
     def _helm_action(self, what: str) -> Iterator[helm.Helm]:
         """Yield a client for one action, which reports the components that become ready meanwhile."""
-        began, reported = time.monotonic(), set[str]()
+        began = time.monotonic()
+        reported: set[str] = set()
 
         def report() -> None:
             with suppress(PlatformError):  # the API server may be busy; the action itself reports problems
@@ -303,7 +324,8 @@ class Release:
                 reported.clear()
                 reported.update(ready)
 
-        with _helm_errors(what, self.unready if what in ("install", "upgrade", "rollback") else list):
+        waits_for_pods = what in ("install", "upgrade", "rollback")
+        with _helm_errors(what, self.unready if waits_for_pods else list):
             yield replace(self._helm, meanwhile=report)
         self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
 
@@ -349,7 +371,7 @@ def _refuse_impossible_upgrade(before: dict[str, Any], chosen: dict[str, Any]) -
 
 
 def _is_ours(namespace: Json) -> bool:
-    """Return whether the installer has created a namespace with the platform's label, which the owner uses too."""
+    """Return whether our installer has created a namespace. The production platform uses the same `part-of` label."""
     name = namespace["name"]
     return name == names.NAMESPACE or (name in generated.SECRETS_BY_NAMESPACE and POD_SECURITY in namespace["labels"])
 

@@ -1,6 +1,9 @@
 """Lists the servers of the Helm release in a cluster, and says which of its workloads and pods are ready.
 
 A server whose pod is missing is listed too, with an address that refuses connections, so that it shows as down.
+
+A component is one kind of server, such as `vault`. A `Member` is a server with its pod and its workload. A Redis set
+is a master with its replicas.
 """
 
 from __future__ import annotations
@@ -49,11 +52,12 @@ def _can_read(api: Api, namespace: str) -> bool:
 
 
 class ReleaseListing(Listing):
-    """The pods of the release's workloads. It reads workloads every 2 s, and both only if they have changed."""
+    """The release's servers. The list of workloads is reused for 2 s, and the API is asked only after a change."""
 
     def __init__(self, api: Api) -> None:
         super().__init__(api)
-        self._workloads: tuple[float, dict[str, list[Json]]] = (-WORKLOADS_FRESH_S, {})
+        self._workloads: dict[str, list[Json]] = {}  # by namespace
+        self._workloads_read_at = -WORKLOADS_FRESH_S
 
     def _read(self) -> list[Member]:
         return [member for namespace in namespaces(self._api) for member in self._members_in(namespace)]
@@ -66,11 +70,13 @@ class ReleaseListing(Listing):
             component = layout.component
             if component not in PORTS:
                 continue
-            name, replicas = workload["metadata"]["name"], _replicas(workload)
+            name = workload["metadata"]["name"]
+            replicas = _replicas(workload)
             if workload["kind"] == "StatefulSet":
                 named_pods = [(f"{name}-{number}", pods.get(f"{name}-{number}")) for number in range(replicas)]
             else:
                 named_pods = _pods_of_deployment(name, layout, replicas, pods)
+            # A Redis server's ordinal is the number of its set. For all others, it is their position.
             sets = self._redis_sets(namespace) if component == "redis" else replicas
             for number, (pod_name, pod) in enumerate(named_pods):
                 instance = _instance(pod_name, layout, number % max(1, sets), pod)
@@ -82,18 +88,17 @@ class ReleaseListing(Listing):
         return _replicas(masters[0]) if masters else 1
 
     def _workloads_in(self, namespace: str) -> list[Json]:
-        read_at, known = self._workloads
-        if time.monotonic() - read_at >= WORKLOADS_FRESH_S:
-            known = {one: self._read_workloads(one) for one in namespaces(self._api)}
-            self._workloads = (time.monotonic(), known)
-        return known[namespace]
+        if time.monotonic() - self._workloads_read_at >= WORKLOADS_FRESH_S:
+            self._workloads = {one: self._read_workloads(one) for one in namespaces(self._api)}
+            self._workloads_read_at = time.monotonic()
+        return self._workloads[namespace]
 
     def _read_workloads(self, namespace: str) -> list[Json]:
         found: list[Json] = []
         for kind, path in WORKLOADS.items():
             what = f"list {kind}s in namespace {namespace}"
             items = watched.items(self._api, what, f"{APPS}/namespaces/{namespace}/{path}")
-            found += [{**item, "kind": kind} for item in items]
+            found += [{**item, "kind": kind} for item in items]  # the items of a list lack their kind
         return found
 
 

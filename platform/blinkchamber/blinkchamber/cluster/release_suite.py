@@ -2,6 +2,9 @@
 
 `chaosblink allow` labels the namespaces and installs accounts, roles and an agent on each node, which injects the
 faults. Commands such as `run` and `status` then run in a pod, because only pods can reach the servers.
+
+"The suite" is BlinkChaos itself, and the engine is its package `chaosblink`. `options` are the command-line options
+that select the cluster, which messages repeat to the user.
 """
 
 from __future__ import annotations
@@ -97,17 +100,18 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
     _, nodes = nodes_by_use(api)
     tls, certificate = agent_certificates.as_secrets()
     cluster = {"nodes": nodes, "platform_namespaces": namespaces(api), "openshift": api.is_openshift()}
-    rendered = render("release", image=image, certificate=certificate, **cluster)
-    objects = [*tls, *rendered[1:]]
+    suite_namespace, *others = render("release", image=image, certificate=certificate, **cluster)
+    objects = [*tls, *others]
     if nightly:
         objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))
-    applier, daemons = Applier(api), agent_placement.daemon_set(objects)
-    with all_or_nothing(api, objects, namespaces(api)):
+    applier = Applier(api)
+    daemons = agent_placement.daemon_set(objects)
+    with all_or_nothing(api, objects, namespaces(api)):  # undoes the changes after a failure
         for namespace in namespaces(api):
             _label(api, namespace)
-        applier.apply(rendered[:1])  # the namespace must exist first
+        applier.apply([suite_namespace])
         applier.apply([each for each in objects if each is not daemons])
-        drop_refused_priority(api, daemons)
+        drop_refused_priority(api, daemons)  # its dry run needs the agents' account, which exists now
         applier.apply([daemons])
         allowing.until_agents_are_ready(api)
     progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(namespaces(api))}; agents are ready")
@@ -115,6 +119,7 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
 
 def disallow(api: Api, progress: Progress) -> None:
     """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
+    # Only the objects' names matter for the removal, so the variables are placeholders.
     objects = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
     objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": in_suite("chaosblink-nightly")})
     allowing.disallow(api, progress, objects, namespaces(api))
@@ -163,12 +168,16 @@ class ReleaseJob(Job):
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
         deployed = values.read_deployed(api)
         image = values.suite_image(deployed)
-        variables = {chart_names.NODE_DRIVER_VARIABLE: host} | ({WORKER_PODS: str(workers)} if workers else {})
-        variables |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
+        variables = {chart_names.NODE_DRIVER_VARIABLE: host}
+        if workers:
+            variables[WORKER_PODS] = str(workers)
+        if os.environ.get(SUMMARY_FOLLOWS):
+            variables[SUMMARY_FOLLOWS] = "1"
         pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
-        granted = []
+        granted = []  # accounts and roles that exist only as long as the Job
         if arguments[0] == "conformance":
             pod["account"] = chart_names.CONFORMANCE_ACCOUNT
             granted = render("conformance", image=image, platform_namespaces=namespaces(api))
+        # The pod may not read Helm's Secrets, so it gets the release's values in a ConfigMap.
         Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(deployed)})])
         super().__init__(api, name, image, [*granted, *render("job", name=name, subject=subject.current(), **pod)])

@@ -3,6 +3,9 @@
 It is used on the user's machine, where values and secrets come from the API, and in the run's pod (`in_pod`), where
 they are mounted files. The edge is the HAProxy in front of all servers. On kind, a node driver on the cluster's host
 makes the faults of whole nodes.
+
+A `Target` is the engine's view of the platform under test; its base classes document the methods. `options` are the
+command-line options that select this cluster.
 """
 
 from __future__ import annotations
@@ -50,6 +53,7 @@ def open_release(name: str) -> KubernetesTarget:
 
 
 _guard_once = lru_cache(maxsize=1)(guard)
+"""Checks only once in a process that chaos is allowed, because every probe opens the platform anew."""
 _writing = threading.Lock()
 
 
@@ -58,7 +62,7 @@ def _copy_edge_configuration(api: Api, state: Path) -> None:
     """Store a copy of the edge's configuration where the edge's component reads it."""
     config_maps = api.ask("list configmaps in namespace ingress", f"{CORE}/namespaces/ingress/configmaps")["items"]
     texts = [one["data"]["haproxy.cfg"] for one in config_maps if "haproxy.cfg" in (one.get("data") or {})]
-    if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
+    if len(texts) == 1:  # otherwise the code that reads the copy reports that it is missing
         file = state / "files" / "edge" / "haproxy.cfg"
         file.parent.mkdir(parents=True, exist_ok=True)
         text_files.write_text(file, texts[0])
@@ -80,6 +84,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         super().__init__(api, name, options, state, ReleaseListing(api))
         _copy_edge_configuration(api, state)
         if in_pod():
+            # These variables tell the clients how to check the servers' certificates.
             os.environ[BY_ADDRESS] = "yes"
             os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
 
@@ -96,6 +101,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return capacity.why_absent(component, where, self.settings)
 
     def too_small(self, cores: int) -> str:
+        """Return why an experiment that needs so many cores cannot run; empty if it can. Only kind is checked."""
         fits = limits.real_cores() >= cores or not chart_names.selects_kind(self.options)
         return "" if fits else f"needs {cores} cores on kind"
 
@@ -146,9 +152,8 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         secrets: dict[str, bytes] = {}
         for namespace in namespaces(self.api):
             secrets |= self.api.secret(namespace, chart_names.SECRETS)
-        return (
-            secrets | self.api.secret(names.NAMESPACE, chart_names.SECRETS) | self.api.secret(*chart_names.VAULT_INIT)
-        )
+        secrets |= self.api.secret(names.NAMESPACE, chart_names.SECRETS)
+        return secrets | self.api.secret(*chart_names.VAULT_INIT)
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""
@@ -166,13 +171,13 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def host(self) -> Agent:
         """Return the driver of node faults on this kind cluster's host; PlatformError if there is none."""
-        if not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
+        address = os.environ.get(chart_names.NODE_DRIVER_VARIABLE)
+        if not address:
             raise PlatformError("this run has no driver on a kind cluster's host")
-        if "" not in self._agents:
-            self._agents[""] = Agent(
-                "this cluster's host", os.environ[chart_names.NODE_DRIVER_VARIABLE], self.credentials()
-            )
-        return self._agents[""]
+        no_node = ""  # the other agents are cached by the names of their nodes
+        if no_node not in self._agents:
+            self._agents[no_node] = Agent("this cluster's host", address, self.credentials())
+        return self._agents[no_node]
 
     def account_token(self, namespace: str, account: str, pod: tuple[str, str] = ("", "")) -> str:
         """Return a new token of a service account, valid for ten minutes.
@@ -181,8 +186,9 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         """
         what = f"ask for a token of {namespace}/{account}"
         body: dict[str, Any] = {"spec": {"expirationSeconds": 600}}
-        if pod[0]:
-            body["spec"]["boundObjectRef"] = {"apiVersion": "v1", "kind": "Pod", "name": pod[0], "uid": pod[1]}
+        pod_name, uid = pod
+        if pod_name:
+            body["spec"]["boundObjectRef"] = {"apiVersion": "v1", "kind": "Pod", "name": pod_name, "uid": uid}
         path = f"{CORE}/namespaces/{namespace}/serviceaccounts/{account}/token"
         return str(self.api.ask(what, path, "POST", body)["status"]["token"])
 

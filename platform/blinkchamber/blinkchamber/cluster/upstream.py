@@ -2,6 +2,10 @@
 
 platform/upstream/releases.yaml pins each release, such as Vault, ZITADEL or Mailu. A `release` here is one of its
 entries.
+
+The stand-ins are our own chart's versions of those products. An entry may say that it is installed `after` our
+release, which of our values it `replaces`, which custom resource `definitions` it needs, which further objects go
+`beside` it, and that it is `shared`: skipped if the cluster already has that API group.
 """
 
 from __future__ import annotations
@@ -72,13 +76,14 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
             f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
         )
     platform.prepare(chosen, allow_chaos)
-    install(context, False, within, progress)
+    install(context, after=False, within=within, progress=progress)
     if platform.helm_status() == "deployed":
         platform.upgrade(laid_over(replaced(), chosen), within)
     else:
         platform.install(laid_over(replaced(), chosen), allow_chaos, within)
-    install(context, True, within, progress)
-    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(platform.api, read_deployed(platform.api), within)}")
+    install(context, after=True, within=within, progress=progress)
+    outcome = zitadel.set_up(platform.api, read_deployed(platform.api), within)
+    progress(f"the suite's clients in ZITADEL: {outcome}")
 
 
 def install(context: str, after: bool, within: int, progress: Progress) -> None:
@@ -91,7 +96,8 @@ def install(context: str, after: bool, within: int, progress: Progress) -> None:
             if "definitions" in release:
                 _install_definitions(api, release["definitions"])
             Applier(api).apply(_extra_objects(release))
-            progress(f"{release['name']} {release['version']} {_install_one(api, release, values, within)}")
+            outcome = _install_one(api, release, values, within)
+            progress(f"{release['name']} {release['version']} {outcome}")
 
 
 def uninstall(context: str, progress: Progress, within: int = 180) -> None:
@@ -115,7 +121,9 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
 
 def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
     """Install or upgrade one product, and return what was done."""
-    name, chart, wait = release["name"], release["chart"], release.get("wait", True)
+    name = release["name"]
+    chart = release["chart"]
+    wait = release.get("wait", True)
     options = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={PART_OF}")
     client = helm.Helm(api.cluster, release["namespace"], name)
     try:
@@ -138,6 +146,7 @@ def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
 
 
 def _unready(api: Api, release: Json) -> str:
+    """Return the end of an error message: why the pods in the release's namespace are not ready."""
     try:
         pods = api.pods(release["namespace"])
     except PlatformError:
@@ -199,7 +208,7 @@ def _share_secrets(api: Api) -> None:
 
 
 def _pod_network(api: Api) -> IPv4Network:
-    """Return the smallest network with the pods of all nodes: Mailu lets its servers relay mail."""
+    """Return the smallest IPv4 network with the pods of all nodes. Mailu relays mail only from that network."""
     nodes = api.ask("list nodes", f"{CORE}/nodes")["items"]
     ranges = [IPv4Network(text) for node in nodes for text in node["spec"].get("podCIDRs", []) if ":" not in text]
     if not ranges:

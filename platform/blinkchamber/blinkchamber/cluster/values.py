@@ -31,25 +31,26 @@ def read_deployed(api: Api) -> dict[str, Any]:
     if not revisions:
         raise PlatformError(f"cluster {api.cluster} has no deployed release {chart_names.RELEASE}")
     newest = max(revisions, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
-    text = base64.b64decode(base64.b64decode(newest["data"]["release"]))
-    release = json.loads(gzip.decompress(text))
+    # Helm stores a release as gzipped JSON in base64, and a Secret adds another layer of base64.
+    compressed = base64.b64decode(base64.b64decode(newest["data"]["release"]))
+    release = json.loads(gzip.decompress(compressed))
     return merged(release["chart"].get("values") or {}, release.get("config") or {})
 
 
 def mounted() -> dict[str, Any]:
-    """Return the release's values as they were when this pod was started."""
+    """Return the release's values inside a pod of the test suite, which has them as a mounted file."""
     file = names.mounted("values", "values.yaml")
     return deepcopy(_parsed(file, file.stat().st_mtime_ns))
 
 
 @lru_cache(maxsize=1)
-def _parsed(file: Path, _version: int) -> dict[str, Any]:
-    """Parse each version only once, because every probe opens the platform anew."""
+def _parsed(file: Path, _modified_ns: int) -> dict[str, Any]:
+    """Parse a file once for each modification time, because every probe opens the platform anew."""
     return dict(yaml_files.read_yaml(file))
 
 
 def suite_image(values: dict[str, Any]) -> str:
-    """Return the suite's image from the values; PlatformError if they have none."""
+    """Return the container image of BlinkChaos itself from the values; PlatformError if they have none."""
     named = (values.get("images") or {}).get("suite")
     if isinstance(named, dict) and named.get("repository"):
         return f"{named['repository']}:{named['tag']}" if named.get("tag") else str(named["repository"])
@@ -61,30 +62,34 @@ def suite_image(values: dict[str, Any]) -> str:
 SCALE = "scale"
 """The subresource through which `kubectl scale` sets the number of pods."""
 HELM = "helm"
-"""Helm's field manager. Releases of earlier versions have the name of the Python that installed them."""
+"""The field manager of today's Helm. Our earlier versions installed a release under another manager's name."""
 
 
 def take_over_fields(applier: Applier, objects: list[Json]) -> None:
-    """Make Helm the owner of all fields that any Helm applied to these objects; skip missing objects.
+    """Make Helm the manager of all fields that were applied to these objects, so that it may change them.
 
-    PlatformError if one cannot be read or changed.
+    Objects that do not exist yet are skipped. PlatformError if one cannot be read or changed.
     """
     api = applier.api
     for each in objects:
         metadata = (existing(api, each) or {}).get("metadata", {})
         before = metadata.get("managedFields", [])
-        if (after := with_one_manager(before, HELM)) != before:
+        after = with_one_manager(before, HELM)
+        if after != before:
             change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
             what = f"take over {each['kind']} {each['metadata']['name']}"
             api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE)
 
 
 def with_one_manager(entries: list[Json], name: str) -> list[Json]:
-    """Return the field owners with `name` as the only applier, and without owners of the number of pods."""
-    kept = [one for one in entries if one.get("subresource") != SCALE]
-    applied = [one for one in kept if one["operation"] == "Apply" and not one.get("subresource")]
-    others = [one for one in kept if one not in applied]
+    """Return `managedFields` in which all server-side applies are merged into one entry of the manager `name`.
+
+    The entries of `kubectl scale` are dropped, so that the number of pods belongs to Helm again.
+    """
+    kept = [entry for entry in entries if entry.get("subresource") != SCALE]
+    applied = [entry for entry in kept if entry["operation"] == "Apply" and not entry.get("subresource")]
+    others = [entry for entry in kept if entry not in applied]
     if not applied:
         return others
-    fields = reduce(laid_over, (one["fieldsV1"] for one in applied))
+    fields = reduce(laid_over, (entry["fieldsV1"] for entry in applied))
     return [applied[0] | {"manager": name, "fieldsV1": fields}, *others]

@@ -15,7 +15,7 @@ RECORD = "vault-product"
 
 
 def volumes(api: Api) -> list[Json]:
-    """Return the volumes of our chart's servers, which have the same names as those of Vault's own chart."""
+    """Return the volumes of our chart's Vault, by their labels: Vault's own chart uses the same names."""
     selector = f"{PART_OF},{COMPONENT}=vault"
     return list(api.ask("list Vault's volumes", f"{NAMESPACE}/persistentvolumeclaims", labelSelector=selector)["items"])
 
@@ -25,7 +25,9 @@ def with_product(api: Api, chosen: Values) -> Values:
     vault = complete(chosen)["vault"]
     if not vault["enabled"]:
         return chosen
-    product = vault.get("product") or ("vault" if vault.get("program") else "")
+    product = vault.get("product")
+    if not product and vault.get("program"):  # a path to HashiCorp Vault's executable
+        product = "vault"
     if volumes(api):
         recorded = _recorded(api)
         if recorded and product and product != recorded:
@@ -35,7 +37,8 @@ def with_product(api: Api, chosen: Values) -> Values:
             )
         product = product or recorded or "openbao"  # the default of releases that kept no record
     else:
-        product = product or ("vault" if is_kind(api.cluster) and "vault" in chosen.get("images", {}) else "openbao")
+        has_vault_image = is_kind(api.cluster) and "vault" in chosen.get("images", {})
+        product = product or ("vault" if has_vault_image else "openbao")
         api.put(f"{NAMESPACE}/configmaps", {"metadata": {"name": RECORD}, "data": {"product": product}})
     return laid_over(chosen, {"vault": {"product": product}})
 

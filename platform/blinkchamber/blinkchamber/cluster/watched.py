@@ -16,22 +16,27 @@ class Watched:
     """One list. A watch runs only while the list is used; without the right to watch, each use reads it again."""
 
     def __init__(self, api: Api, what: str, path: str) -> None:
-        """`what` and `path` as in `Api.ask`."""
-        self.api, self._what, self._path = api, what, path
+        """`path` is the list's path in the API, and `what` describes the request for error messages."""
+        self.api = api
+        self._what = what
+        self._path = path
         self._items: list[Json] | None = None
         self._watch: threading.Thread | None = None
-        self._may_watch, self._used = True, False
+        self._may_watch = True
+        self._used = False
         self._lock = threading.Lock()
 
     def items(self) -> list[Json]:
         """Return the objects as the API last listed them; PlatformError if they must be read and cannot be."""
         with self._lock:
             self._used = True
+            # The watch's thread ends at the first change, so the list is up to date while the thread is alive.
             if self._items is not None and self._watch and self._watch.is_alive():
                 return self._items
             answer = self.api.ask(self._what, self._path)
             version = answer.get("metadata", {}).get("resourceVersion")
-            if self._items is not None and self._may_watch and version:  # a command that looks once needs no watch
+            is_read_again = self._items is not None  # a command that looks only once needs no watch
+            if is_read_again and self._may_watch and version:
                 self._watch = threading.Thread(target=self._until_changed, args=(version,), daemon=True)
                 self._watch.start()
             self._items = list(answer["items"])
@@ -40,10 +45,11 @@ class Watched:
     def _until_changed(self, version: str) -> None:
         """Return as soon as the list may be out of date, or when nobody has used it during a whole watch."""
         try:
-            with suppress(Away):
+            with suppress(Away):  # the API is unreachable for now, so a later use may watch again
                 while self._used:
                     self._used = False
-                    if not self.api.stays(self._what, self._path, version):
+                    is_unchanged = self.api.stays(self._what, self._path, version)  # blocks for one watch
+                    if not is_unchanged:
                         return
         except PlatformError:
             self._may_watch = False

@@ -1,4 +1,8 @@
-"""Sets up ZITADEL or its stand-in from a temporary pod, and passes its ids and secrets to the platform's servers."""
+"""Sets up ZITADEL or its stand-in from a temporary pod, and passes its ids and secrets to the platform's servers.
+
+The set-up creates the test suite's OAuth clients and users. The stand-in is our imitation of ZITADEL. The installer
+runs outside the cluster and cannot reach the servers, so it needs that pod.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,9 @@ def set_up(api: Api, values: Json, within: int) -> str:
     if not values["vault"]["setup"]["enabled"]:
         return "not created, because vault.setup.enabled is false: the suite cannot log in"
     try:
-        _hand_out(api, json.loads(_in_pod(api, values, _order(api, values), within)))
+        request = _request(api, values)
+        secret = json.loads(_run_in_pod(api, values, request, within))
+        _hand_out(api, secret)
         _restart_servers(api, within)
     except PlatformError as error:
         raise PlatformError(f"ZITADEL's set-up failed: {error}; run the installation again to continue") from None
@@ -44,27 +50,28 @@ def set_up(api: Api, values: Json, within: int) -> str:
 
 def keep_admin_token(api: Api) -> None:
     """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
-    for pod in filter(listing.ready, api.pods(ADMINISTRATOR[0])):
+    namespace, _ = ADMINISTRATOR
+    for pod in filter(listing.ready, api.pods(namespace)):
         if pod["metadata"].get("labels", {}).get(COMPONENT) == "identity":
-            container = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
+            container = (namespace, pod["metadata"]["name"], "identity")
             if token := output_of(api, container, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
                 generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
 
 
-def _order(api: Api, values: Json) -> Json:
+def _request(api: Api, values: Json) -> Json:
     """Return the request for the set-up program."""
     passwords = api.secret(NAMESPACE, chart_names.SECRETS)
     token = (generated.secret_or_none(api, *ADMINISTRATOR) or {}).get("pat")
     if not token:
         raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
     edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
-    order = zitadel_clients.request_fields(
+    request = zitadel_clients.request_fields(
         values, lambda name: passwords[name].decode().strip(), token.decode().strip()
     )
-    return order | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
+    return request | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
 
 
-def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
+def _run_in_pod(api: Api, values: Json, request: Json, within: int) -> str:
     """Run the set-up and return its output. Secrets travel through `exec`, which Kubernetes does not log."""
     name = f"zitadel-clients-{secrets.token_hex(3)}"
     image = {"image": suite_image(values), "policy": values["imagePullPolicy"], "logins": values["imagePullSecrets"]}
@@ -73,7 +80,7 @@ def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
     applier.apply(objects)
     try:
         _until_ready(api, (NAMESPACE, name), lambda: listing.ready(api.pod(NAMESPACE, name)), within)
-        return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(order)}\n".encode(), WITHIN_S)
+        return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(request)}\n".encode(), WITHIN_S)
     finally:
         applier.remove(objects)
 
@@ -94,14 +101,16 @@ def _restart_servers(api: Api, within: int) -> None:
 
 
 def _restart(api: Api, place: tuple[str, str], within: int) -> None:
+    """Restart a StatefulSet, given as namespace and name, and wait for its pods."""
     try:
         changes.restart(api, "StatefulSet", *place)
     except Missing:
-        return
+        return  # this server is not deployed
     _until_ready(api, place, lambda: listing.workload(changes.workload(api, "StatefulSet", *place)).whole, within)
 
 
 def _until_ready(api: Api, place: tuple[str, str], ready: Callable[[], Any], within: int) -> None:
+    """Wait until `ready`; PlatformError with the state of the pods that belong to `place` (namespace and name)."""
     namespace, name = place
     try:
         until(ready, within, name, every=0.5)

@@ -1,6 +1,10 @@
 """Controls a BlinkChamber in a cluster from the user's machine: brings it up and down, and runs commands there.
 
 Only kind clusters are created and removed. A command runs as a Job in the cluster, and its results are downloaded.
+
+`overrides` are the user's values for the Helm chart. The agents are the pods that inject faults, and the node driver
+is a process on this machine that breaks whole kind nodes. `creator` names the CI job that runs this command, if any.
+The API's errors: `Away` if it is unreachable, and its subclass `Later` if it is only busy.
 """
 
 from __future__ import annotations
@@ -66,7 +70,7 @@ class Cluster:
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
         self._refuse_foreign()
-        if not self._exists() or creator.current():
+        if not self._exists() or creator.current():  # a CI job needs a new cluster, and `_create` insists on that
             overrides = self._create(overrides, progress)
         _deploy(connect(self.name), command_options(self.name), overrides, progress)
         if self.run_command(["status", "--within", str(REDUNDANT_WITHIN_S)]):
@@ -87,13 +91,14 @@ class Cluster:
                     )
                 creator.record(self.state)
                 variables = images.variables(context_of(self.name), overrides, progress)
-                # the cluster's own pods start meanwhile
+                # Wait only for the nodes. Kubernetes' own pods start while the images are built.
                 run_script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **variables)
         except filelock.Timeout:
             raise PlatformError(f"another command is creating cluster {self.name}: wait until it has ended") from None
         progress(f"cluster kind-{self.name} is there")
         run_script("../platform/images/build.sh", "--name", self.name, **variables)
-        return (*overrides, f"vault.product={'vault' if variables['HASHICORP_VAULT'] else 'openbao'}")
+        product = "vault" if variables["HASHICORP_VAULT"] else "openbao"
+        return (*overrides, f"vault.product={product}")
 
     def down(self) -> None:
         """Remove the kind cluster, and this machine's files about it; PlatformError if another program made it."""
@@ -109,7 +114,8 @@ class Cluster:
 
     def remove_if_unreachable(self, progress: Progress) -> None:
         """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
-        if self.kind != KIND or (creator.current() and not creator.recorded_in(self.state)):
+        is_ci_job_on_users_cluster = creator.current() and not creator.recorded_in(self.state)
+        if self.kind != KIND or is_ci_job_on_users_cluster:
             return
         self._refuse_foreign()
         try:
@@ -124,10 +130,11 @@ class Cluster:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
         rolls_back = arguments[0] == "rollback"
         if rolls_back:
-            for line in undo_left(context_of(self.name)):
+            for line in undo_left(context_of(self.name)):  # a node that is still down could not run the Job
                 click.echo(line)
         api = self._opened()
-        with node_driver(api.cluster, click.echo) if rolls_back else nullcontext("") as host:
+        driver = node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
+        with driver as host:
             return ReleaseJob(api, arguments, command_options(self.name), host=host).run_and_remove(click.echo)
 
     def run(
@@ -147,7 +154,8 @@ class Cluster:
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
             api = self._opened()
-            with node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("") as host:
+            driver = node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("")
+            with driver as host:
                 return self._run(api, command, progress, host)
         finally:
             if is_new and not keep:
@@ -162,16 +170,19 @@ class Cluster:
         counts = workers.split(",")
         if not all(each.isdecimal() and int(each) for each in counts):
             raise PlatformError(f"--workers {workers}: numbers of pods, as in 1,2,4")
-        api, options = self._opened(), command_options(self.name)
+        api = self._opened()
+        options = command_options(self.name)
         folder = run_folder.place(f"{self.kind}-load")
         return drive(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
 
     def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
+        """Run the command as a Job, with pods for its load if it needs them. `host` is the node driver's address."""
         from blinkchamber.load import run_workers
 
-        what = "" if command[0] == "run" else f"-{command[0]}"
-        folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{what}"
-        options, workers = command_options(self.name), run_workers.needed(command, values.read_deployed(api))
+        suffix = "" if command[0] == "run" else f"-{command[0]}"
+        folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{suffix}"
+        options = command_options(self.name)
+        workers = run_workers.needed(command, values.read_deployed(api))
         job = ReleaseJob(api, command, options, folder=folder, host=host, workers=workers)
         with run_workers.beside(api, job, workers, options):
             return follow(api, job, folder, progress)
@@ -189,6 +200,7 @@ class Cluster:
         kind_cluster_owner(self.name, *accepted)
 
     def _exists(self) -> bool:
+        """Return whether the cluster answers; False if it has no context, and Away if it is unreachable."""
         try:
             connect(self.name).uid()
         except Away as error:
@@ -211,7 +223,7 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         progress("the platform is deployed already")
         if overrides:
             progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
-        allow(api, values.suite_image(values.read_deployed(api)), options, "", progress)
+        allow(api, values.suite_image(values.read_deployed(api)), options, nightly="", progress=progress)
         return
     wanted = release_values(api.cluster, overrides, kind_images_file(api.cluster))
     release.prepare(wanted)

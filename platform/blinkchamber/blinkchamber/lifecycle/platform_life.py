@@ -1,4 +1,7 @@
-"""Brings a local platform up until every component is redundant, for `chaosblink up` or for the length of a run."""
+"""Brings a local platform up until every component is redundant, for `chaosblink up` or for the length of a run.
+
+`overrides` are the user's values for the Helm chart. A component is one kind of server, such as `vault`.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +36,8 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     check_system()
     began = time.monotonic()
     machine = capacity.scaled_to_speed(capacity.this_machine())
-    parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))
-    values = load_values((json.dumps(parts), *overrides))
+    parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))  # the optional ones that fit
+    values = load_values((json.dumps(parts), *overrides))  # the user's values win
     if why := capacity.too_small(machine, values):
         raise PlatformError(why)
     progress(capacity.summary("local", machine, values))
@@ -48,8 +51,8 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
             local.down(name)
         raise
     progress(f"platform {name} is up and redundant after {time.monotonic() - began:.1f} s")
-    for each in target.instances("prometheus")[:1]:
-        progress(f"metrics and alerts: http://{each.address}:{each.port}")
+    if prometheus := target.instances("prometheus"):
+        progress(f"metrics and alerts: http://{prometheus[0].address}:{prometheus[0].port}")
         if warning := unreachable_webhook(target.layout):
             progress(warning)
     return target
@@ -58,7 +61,8 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
 def unreachable_webhook(layout: Layout) -> str:
     """Return a warning if the user's webhook is outside the platform's network, which has no route and no DNS."""
     host = chart_values.webhook_host(layout.values)
-    if not host or not layout.namespaces or host.startswith(f"{layout.prefix}."):
+    is_reachable = not layout.namespaces or host.startswith(f"{layout.prefix}.")
+    if not host or is_reachable:
         return ""
     return f"ALERT_WEBHOOK: the Alertmanager reaches only this machine, at {host_address(layout)}, and not {host}"
 
@@ -102,6 +106,7 @@ def _remove(name: str, progress: Callable[[str], None]) -> None:
 
 
 def _until_redundant(target: Target, component: str) -> None:
+    """Wait until a component is redundant; StartFailed with the end of its last instance's log if it is not."""
     servers = components.of(target, component)
     try:
         until(lambda: servers.whole().ok, REDUNDANT_WITHIN, f"{component} is redundant", every=0.3)

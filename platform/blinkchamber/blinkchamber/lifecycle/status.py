@@ -1,4 +1,8 @@
-"""What `chaosblink status` shows: the role and health of every instance, and which components are not redundant."""
+"""What `chaosblink status` shows: the role and health of every instance, and which components are not redundant.
+
+A component is one kind of server, and an instance is one of its processes or pods. `whole()` checks a component's
+redundancy, and answers with `ok` and `why`.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from chaosblink.waiting import Timeout, until
 def survey(
     target: Target, within: float = 0, progress: Callable[[str], None] = lambda _: None
 ) -> tuple[list[dict[str, Any]], dict[str, str]]:
-    """Return a row for each instance, and the gaps: why each component that is not redundant is not.
+    """Return a row for each instance, and the gaps: the components that are not redundant, each with the reason.
 
     A row has name, component, address, port, role, healthy, pid and up_s, as `status --json` prints them. Wait up to
     `within` seconds for the gaps to close, and tell `progress` the reasons meanwhile.

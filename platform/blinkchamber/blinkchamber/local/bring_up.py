@@ -2,6 +2,9 @@
 
 Each platform has a state folder with its secrets, logs, start scripts and one folder for each instance. supervisord
 runs the servers, each in a network namespace or on a loopback address.
+
+`values` are those of the Helm chart. The `Layout` lists the instances with their addresses, and the platform's
+record is that layout in a file. The edge is the HAProxy in front of all servers, and identity is the login server.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ import os
 import shutil
 import signal
 import socket
+import stat
 import subprocess
 import tempfile
 import zlib
@@ -73,7 +77,8 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
     namespaces = preflight.check(network_kind, name, values)
-    zitadel_binary, vault_binary = zitadel.program(values, namespaces, progress), vault_program.choose(values, progress)
+    zitadel_binary = zitadel.program(values, namespaces, progress)  # None for our imitation of ZITADEL
+    vault_binary = vault_program.choose(values, progress)  # None for OpenBao
     values = laid_over(values, {"vault": {"product": "vault" if vault_binary else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)
@@ -88,7 +93,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
             if start:
                 _start(LocalTarget(name), progress)
         except BaseException as error:
-            with undisturbed():
+            with undisturbed():  # ignores a second Ctrl-C
                 keep_logs(state, error, progress)
                 _remove(layout, state)
             raise
@@ -124,6 +129,7 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
             )
         if namespaces and network.has_namespaces(name):
             raise PlatformError(f"platform {name!r} exists here with another CHAOSBLINK_STATE: choose another --name")
+        # Only the instances' names matter here, so the layout needs no addresses yet.
         if namespaces and (taken := network.existing_namespaces(Layout(name, values, "", namespaces))):
             raise PlatformError(f"the network namespace {taken[0]} exists, and is not ours: choose another --name")
         layout = Layout(name, values, _free_prefix(root, namespaces), namespaces)
@@ -141,12 +147,16 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
 
 def _free_prefix(root: Path, namespaces: bool) -> str:
     """Return a /24 that no platform uses, wherever its state is; with namespaces, claim it."""
-    taken = {read_record(name)[0].prefix for name in standing()}
+    layouts = [read_record(name)[0] for name in standing()]
+    taken = {layout.prefix for layout in layouts}
     # A loopback address looks free until a server listens, so each state folder starts at another.
     begin = zlib.crc32(os.fsencode(root)) % 256
     loopback = (f"127.18.{(begin + number) % 256}" for number in range(256))
-    for prefix in network.prefixes() if namespaces else loopback:
-        if prefix not in taken and not network.is_in_use(prefix) and (not namespaces or network.claim(prefix)):
+    candidates = network.prefixes() if namespaces else loopback
+    for prefix in candidates:
+        if prefix in taken or network.is_in_use(prefix):
+            continue
+        if not namespaces or network.claim(prefix):
             return prefix
     if namespaces:
         raise PlatformError(
@@ -163,14 +173,16 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
     needed = {name for each in layout.instances() for name in layout.secrets(each)}
     if needs_set_up(layout.values):
         needed.add("vault-clients-password")
-    secret_files.create(state / "secrets", needed, bool(layout.values["zitadel"].get("generatedIds")))
-    authority = Authority(layout.name, renewed=bool(layout.instances("certificates")))
+    secret_files.create(state / "secrets", needed, generated_ids=bool(layout.values["zitadel"].get("generatedIds")))
+    renews_certificates = bool(layout.instances("certificates"))
+    authority = Authority(layout.name, renewed=renews_certificates)
     (state / "ca.crt").write_bytes(authority.certificate())
-    if layout.instances("certificates"):
+    if renews_certificates:
         write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
     for folder in ("logs", "faults"):
         (state / folder).mkdir(mode=0o700)
     for component in COMPONENTS:
+        # HashiCorp Vault unseals itself through our imitation of a KMS, also when a backup of it is restored.
         kms = ("kms",) if vault and component in ("vault", "backup") else ()
         _copy_chart_files(state / "files" / component, "tls", *kms, component)
     (state / "bin").mkdir()
@@ -178,15 +190,16 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
         _install_program(vault, state / "bin" / "vault")
     else:
         _install_program(preflight.bao().resolve(), state / "bin" / "bao")
-        (state / "bin" / "vault").symlink_to("bao")  # the owner's commands say `vault`
+        (state / "bin" / "vault").symlink_to("bao")  # the documented procedures call it `vault`
     for instance in layout.instances():
         _fill_instance_folder(layout, state, instance, authority)
 
 
 def _install_program(program: Path, destination: Path) -> None:
     """Put the program where every server finds it, as a copy if other users may not run it where it is."""
-    is_public = all(path.stat().st_mode & 0o001 for path in (program, *program.parents))
-    if os.geteuid() or is_public:
+    is_public = all(path.stat().st_mode & stat.S_IXOTH for path in (program, *program.parents))
+    servers_run_as_us = os.geteuid() != 0  # only root starts them as other users
+    if servers_run_as_us or is_public:
         destination.symlink_to(program)
     else:
         shutil.copy(program, destination)
@@ -228,7 +241,9 @@ def _fill_instance_folder(layout: Layout, state: Path, instance: Instance, autho
 
 
 def _chown_tree(home: Path, user: str) -> None:
-    for path in (home, *home.rglob("*")) if user else ():
+    if not user:
+        return
+    for path in (home, *home.rglob("*")):
         shutil.chown(path, user)
 
 
@@ -242,26 +257,26 @@ def _start(target: LocalTarget, progress: Progress) -> None:
             for instance in target.instances(name):
                 target.start(instance)
 
-    def healthy(*names: str) -> None:
+    def wait_for(*names: str) -> None:
         for name in names:
             for instance in target.instances(name):
                 _until_healthy(target, instance)
             progress(f"  {name} healthy")
 
     start("vault", "postgresql", "redis", "edge")
-    healthy("redis")
+    wait_for("redis")
     start("sentinel")
     set_up_vault(target)
     progress("  vault set up")
-    healthy("vault", "postgresql")
+    wait_for("vault", "postgresql")
     start("pgpool", "identity")
-    healthy("pgpool", "sentinel", "identity", "edge")
+    wait_for("pgpool", "sentinel", "identity", "edge")
     if needs_set_up(target.settings):
         zitadel.set_up(target)
         progress("  identity set up")
-    last = [name for name in COMPONENTS if name not in started and target.instances(name)]
-    start(*last)
-    healthy(*last)
+    remaining = [name for name in COMPONENTS if name not in started and target.instances(name)]
+    start(*remaining)
+    wait_for(*remaining)
 
 
 def _until_healthy(target: LocalTarget, instance: Instance) -> None:
@@ -306,10 +321,11 @@ def down(name: str) -> None:
 
     PlatformError if there is none, or if a process survives.
     """
-    own_state(name)
-    with filelock.FileLock(state_root() / "claims.lock"):  # another `down` may be quicker
-        state = own_state(name)
-        if (layout := read_record(name)[0]).name != name:
+    own_state(name)  # fails early if there is no such platform
+    with filelock.FileLock(state_root() / "claims.lock"):
+        state = own_state(name)  # again, because another `down` may have been quicker
+        layout, _ = read_record(name)
+        if layout.name != name:
             raise PlatformError(f"{state} is not a platform's own folder, but has the record of {layout.name!r}")
         _remove(layout, state)
 
@@ -319,7 +335,7 @@ def _remove(layout: Layout, state: Path) -> None:
     if not layout.namespaces:
         _end_processes(layout, state)
         _free_memory(layout, state)
-    elif not network.name_is_reused(layout):
+    elif not network.name_is_reused(layout):  # else those namespaces now belong to another platform
         _end_processes(layout, state)
         network.destroy(layout)
     for entry in state.iterdir():
@@ -341,7 +357,7 @@ def _free_memory(layout: Layout, state: Path) -> None:
 
 
 def _end_processes(layout: Layout, state: Path) -> None:
-    # the caller's current folder may be a server's
+    # A server's processes may be recognised by their working directory. Ours or our shell's may be the same.
     callers = {os.getpid(), *(parent.pid for parent in psutil.Process().parents())}
 
     def gone() -> bool:

@@ -1,4 +1,8 @@
-"""Where and how a local server runs: the variables of its start script, its user, its namespace and its hosts file."""
+"""Where and how a local server runs: the variables of its start script, its user, its namespace and its hosts file.
+
+The `Layout` lists the platform's instances, and `state` is the platform's folder. The edge is the HAProxy in front
+of all servers.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
     home = state / "instances" / instance.name
     system = minimal()
     files = str(state / "files" / instance.component)
-    wrappers = (files,) if layout.speaks_tls_everywhere else ()  # its `redis-cli` adds the options for TLS
+    wrappers = (files,) if layout.speaks_tls_everywhere else ()  # the `redis-cli` there adds the options for TLS
     variables = {
         **system,
         "INSTANCE": instance.name,
@@ -34,12 +38,15 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
         "HOME": str(home / "data"),
         "PATH": os.pathsep.join((*wrappers, str(state / "bin"), system["PATH"])),
         "RUN_AS": run_as(instance),
-        **(_tls_variables(home) if layout.speaks_tls_everywhere else {}),
-        **({"SENTINEL_AUTH": "true"} if sentinels_have_password(layout.values) else {}),
-        **(_edge_variables(layout) if layout.uses_edge(instance.component) else {}),
-        **layout.reached(instance.component),
-        **components.ALL[instance.component].variables(layout, instance),
     }
+    if layout.speaks_tls_everywhere:
+        variables |= _tls_variables(home)
+    if sentinels_have_password(layout.values):
+        variables["SENTINEL_AUTH"] = "true"
+    if layout.uses_edge(instance.component):
+        variables |= _edge_variables(layout)
+    variables |= layout.reached(instance.component)  # the servers to which it connects
+    variables |= components.ALL[instance.component].variables(layout, instance)
     return variables | {name: str(setting) for name, setting in layout.settings(instance).items()}
 
 
@@ -79,10 +86,13 @@ def enter(layout: Layout, state: Path, instance: Instance) -> list[str]:
     if not layout.namespaces:
         return []
     prefix = network.entering(instance.node)
+    # Shell commands, in which $0 is the platform's folder: show the instance its unpacked packages and its hosts file.
     mounts = unpacked.LAY_OVER if unpacked.packages(instance.component) else ""
     if layout.uses_edge(instance.component):
         mounts += f'mount --bind "$0/instances/{instance.name}/hosts" /etc/hosts; '
-    return [*prefix, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)] if mounts else prefix
+    if not mounts:
+        return prefix
+    return [*prefix, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)]
 
 
 def hosts(layout: Layout, instance: Instance) -> str:
@@ -93,8 +103,9 @@ def hosts(layout: Layout, instance: Instance) -> str:
 
 
 def as_user(layout: Layout, instance: Instance) -> list[str]:
-    """Return the prefix that runs a server of `servers` as its user; other start scripts switch by themselves."""
+    """Return the prefix that runs an optional server as its user. The core's start scripts switch by themselves."""
     user = run_as(instance)
-    if not user or not layout.entry(instance.component):
+    is_optional = bool(layout.entry(instance.component))
+    if not user or not is_optional:
         return []
     return ["setpriv", "--reuid", user, "--regid", str(pwd.getpwnam(user).pw_gid), "--init-groups"]

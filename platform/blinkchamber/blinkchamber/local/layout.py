@@ -2,6 +2,9 @@
 
 Each component class lists its `Group`s, which are like StatefulSets: Redis has one of masters and one of replicas.
 Optional servers are described below the key `servers` of the values; `Layout.entry` returns such a description.
+
+Each optional server belongs to a `part`, such as `mail`, which the values switch on or off. A Redis set is a master
+with its replicas. The edge is the HAProxy in front of all servers.
 """
 
 from __future__ import annotations
@@ -79,7 +82,8 @@ class Layout:
 
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or one component's, in order of name."""
-        instances, next_free = [], FIRST_FREE_OCTET
+        instances = []
+        next_free = FIRST_FREE_OCTET
         for server in components.ALL.values():
             for group in server.groups:
                 size = self._size(server, group)
@@ -87,11 +91,13 @@ class Layout:
                 if not group.first:
                     next_free += size
                 instances += [self._instance(server, group, first_octet, number) for number in range(size)]
-        return sorted((each for each in instances if component in (None, each.component)), key=lambda each: each.name)
+        if component is not None:
+            instances = [each for each in instances if each.component == component]
+        return sorted(instances, key=lambda each: each.name)
 
     def _size(self, server: type[Server], group: Group) -> int:
         """Return a group's size; each Redis master has a replica, because it cannot fail over without one."""
-        if not group.replicas:
+        if not group.replicas:  # an optional server
             return int(self.entry(server.name).get("replicaCount", 0))
         count = _count(self.values, group.replicas)
         return max(count, self._redis_sets) if group.stem == "redis-replica" else count
@@ -106,7 +112,7 @@ class Layout:
         ordinal = number % self._redis_sets if server.has_sets else number
         block, offset = divmod(number, group.room)  # a group that outgrows its addresses continues 100 higher
         address = f"{self.prefix}.{first_octet + offset + 100 * block}"
-        node = f"{self.name}-{name}" if self.namespaces else name
+        node = f"{self.name}-{name}" if self.namespaces else name  # the name of its network namespace
         return Instance(name, server.name, ordinal, address, self.port(server), node)
 
     def entry(self, component: str) -> dict[str, Any]:
@@ -122,17 +128,18 @@ class Layout:
         """
         with_packages = [name for name in components.ALL if unpacked.packages(name)]
         impossible = [name for name in with_packages if not (self.namespaces and unpacked.supports_this_debian(name))]
-        parts = {self._switched_on(name).get("part") for name in impossible}
-        return [name for name in with_packages if self._switched_on(name).get("part") in parts]
+        impossible_parts = {self._switched_on(name).get("part") for name in impossible}
+        return [name for name in with_packages if self._switched_on(name).get("part") in impossible_parts]
 
     def _switched_on(self, component: str) -> dict[str, Any]:
+        """Return a component's description below `servers`; empty if it has none, or if its part is switched off."""
         entry: dict[str, Any] = self.values.get("servers", {}).get(component, {})
         part = self.values.get(entry.get("part", ""), {})
         return entry if part.get("enabled", True) else {}
 
     def reached(self, component: str) -> dict[str, str]:
         """Return a variable such as VAULT_SERVERS for each component that this one connects to."""
-        names = {place.partition(":")[0] for place in self.entry(component).get("reaches", ())}
+        names = {place.partition(":")[0] for place in self.entry(component).get("reaches", ())}  # `edge:5432`
         return {f"{name.upper()}_SERVERS": self.listed(name) for name in names}
 
     def settings(self, instance: Instance) -> dict[str, Any]:
@@ -149,12 +156,14 @@ class Layout:
 
     def host_names(self, component: str) -> tuple[str, ...]:
         """Return the names in a component's certificate; none where it speaks no TLS."""
-        own = (component, *TLS_NAMES[component]) if self.speaks_tls_everywhere and component in TLS_NAMES else ()
+        uses_optional_tls = self.speaks_tls_everywhere and component in TLS_NAMES
+        own = (component, *TLS_NAMES[component]) if uses_optional_tls else ()
         return (*components.ALL[component].certificate, *self.entry(component).get("hosts", ()), *own)
 
     def addresses(self, instance: Instance) -> list[str]:
         """Return the addresses in an instance's certificate, with the edge's if clients connect through it."""
-        return [instance.address, *(edge.address for edge in self.edges if TLS_NAMES.get(instance.component))]
+        edges = self.edges if TLS_NAMES.get(instance.component) else []
+        return [instance.address, *(edge.address for edge in edges)]
 
     @property
     def speaks_tls_everywhere(self) -> bool:
@@ -168,16 +177,17 @@ class Layout:
 
     def port(self, server: type[Server]) -> int:
         """Return the port, or 8443 where no server may bind one below 1024."""
-        return 8443 if server.port < 1024 and not self.namespaces and os.geteuid() else server.port
+        may_bind_low_ports = self.namespaces or os.geteuid() == 0
+        return 8443 if server.port < 1024 and not may_bind_low_ports else server.port
 
     def listed(self, component: str, stem: str = "") -> str:
         """Return `name=address name=address`, the form that start scripts read."""
-        chosen = [i for i in self.instances(component) if i.name.startswith(stem)]
+        chosen = [each for each in self.instances(component) if each.name.startswith(stem)]
         return " ".join(f"{instance.name}={instance.address}" for instance in chosen)
 
     def redis_set(self, number: int) -> list[Instance]:
         """Return master and replicas (by name, not by role) of a set, counted from 1."""
-        return [i for i in self.instances("redis") if i.ordinal == number - 1]
+        return [each for each in self.instances("redis") if each.ordinal == number - 1]
 
     @property
     def edges(self) -> list[Instance]:

@@ -1,9 +1,12 @@
-"""One network namespace per instance, all on one bridge in a namespace of its own; or plain loopback addresses.
+"""Builds a local platform's network, partitions it, and removes it again.
 
-Addresses come from 198.18.0.0/15, which RFC 2544 reserves for testing, so no office network uses them; some proxies do,
-and keep theirs. Each platform has a blackhole route for its /24 while it exists, so that no packet for a node can leave
-by the host's default route.
-The bridge is inside a namespace because a Docker daemon sets the host's FORWARD policy to DROP for bridged frames.
+Each instance (one server) gets a network namespace, whose name is its `node`. All are joined by a bridge, where
+nftables rules drop packets. The bridge has a namespace of its own, because a Docker daemon makes the host drop
+bridged frames. A platform without namespaces uses loopback addresses instead.
+
+A platform owns a /24, whose first three octets are its `prefix`. It comes from 198.18.0.0/15, which RFC 2544
+reserves for testing; we avoid the parts that a proxy on this machine uses. A blackhole route for the /24 keeps its
+packets from leaving by the host's default route.
 """
 
 from __future__ import annotations
@@ -72,7 +75,9 @@ def trial(script: str) -> str:
     """Return the first error of a script in namespaces of its own; empty when it succeeds."""
     command = ["unshare", "--net", "--mount", "--ipc", "sh", "-ec", script]
     done = subprocess.run(command, env=minimal(), capture_output=True, text=True, check=False)
-    return "" if done.returncode == 0 else next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
+    if done.returncode == 0:
+        return ""
+    return next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
 
 
 def is_in_use(prefix: str) -> bool:
@@ -84,14 +89,15 @@ def is_in_use(prefix: str) -> bool:
 
 
 def prefixes() -> Iterator[str]:
-    """Yield the first three octets of each /24 in the ranges that this machine uses for nothing else.
+    """Yield the prefix of each /24 in those `RANGES` that this machine uses for nothing else.
 
-    A proxy's tunnel has one address of its own and maps web sites to all others of that range.
+    One foreign route rules out a whole range: a proxy's tunnel has a route for one address, but maps web sites to
+    all others of that range.
     """
     others = _foreign_networks(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
     for range_ in map(IPv4Network, RANGES):
         if not any(range_.overlaps(other) for other in others):
-            yield from (str(one).rpartition(".")[0] for one in range_.subnets(new_prefix=24))
+            yield from (str(subnet).rpartition(".")[0] for subnet in range_.subnets(new_prefix=24))
 
 
 def next_host() -> str:
@@ -123,7 +129,8 @@ def claim(prefix: str) -> bool:
 
 def create(layout: Layout) -> None:
     """Create the bridge, a namespace per instance, and the host's interface to it; the /24 is already claimed."""
-    bridge, interface = bridge_namespace(layout), host_interface(layout)
+    bridge = bridge_namespace(layout)
+    interface = host_interface(layout)
     _ip_batch(
         f"netns add {bridge}",
         f"link add {interface} type veth peer name host netns {bridge}",
@@ -135,7 +142,8 @@ def create(layout: Layout) -> None:
         "link add bridge type bridge forward_delay 0", "link set bridge up", *_attach_to_bridge("host"), node=bridge
     )
     for index, instance in enumerate(layout.instances()):
-        node, port = instance.node, f"port{index}"
+        node = instance.node
+        port = f"port{index}"
         _ip_batch(f"netns add {node}", f"link add name {port} netns {bridge} type veth peer name eth0 netns {node}")
         _ip_batch(*_attach_to_bridge(port), node=bridge)
         _ip_batch("link set lo up", f"address add {instance.address}/24 dev eth0", "link set eth0 up", node=node)
@@ -151,12 +159,11 @@ def _attach_to_bridge(port: str) -> tuple[str, str]:
 def destroy(layout: Layout) -> None:
     """Remove what `create` made, even if it was interrupted; no error for anything that is already gone."""
     interface = host_interface(layout)
-    addresses = [f"link delete {interface}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
-    for command in (
-        *(f"netns delete {instance.node}" for instance in layout.instances()),
-        *(addresses if interface not in _interfaces_of_other_platforms(layout) else ()),
-        f"netns delete {bridge_namespace(layout)}",
-    ):
+    commands = [f"netns delete {instance.node}" for instance in layout.instances()]
+    if interface not in _interfaces_of_other_platforms(layout):  # another platform may have got our /24 since
+        commands += [f"link delete {interface}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
+    commands.append(f"netns delete {bridge_namespace(layout)}")
+    for command in commands:
         with contextlib.suppress(PlatformError):
             _ip(*command.split())
 
@@ -252,30 +259,33 @@ def routes(instance: Instance) -> str:
     return _ip("-netns", instance.node, "route")
 
 
-def heal(layout: Layout, instance: Instance, kind: str = "") -> None:
-    """Remove the rules that `partition` has added for an instance; with `kind` = `LOSS`, those of `lose_packets`."""
-    prepare_heal(layout, instance, kind)()
+def heal(layout: Layout, instance: Instance, comment_suffix: str = "") -> None:
+    """Remove the rules that `partition` has added for an instance; with the suffix `LOSS`, those of `lose_packets`."""
+    prepare_heal(layout, instance, comment_suffix)()
 
 
-def prepare_heal(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
+def prepare_heal(layout: Layout, instance: Instance, comment_suffix: str = "") -> Callable[[], None]:
     """Look up the rules that `heal` removes, and return the function that removes them all in one step."""
-    script = "\n".join(f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, kind))
+    script = "\n".join(
+        f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, comment_suffix)
+    )
     return partial(_nft, bridge_namespace(layout), script) if script else lambda: None
 
 
-def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
-    """Return how many packets an instance's rules have dropped; None if it has no rules. `kind` is as in `heal`."""
-    if not (its_rules := _rules(layout, instance, kind)):
+def dropped(layout: Layout, instance: Instance, comment_suffix: str = "") -> int | None:
+    """Return how many packets an instance's rules have dropped; None without rules. The suffix is as in `heal`."""
+    if not (its_rules := _rules(layout, instance, comment_suffix)):
         return None
     return sum(part["counter"]["packets"] for rule in its_rules for part in rule["expr"] if "counter" in part)
 
 
-def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
+def _rules(layout: Layout, instance: Instance, comment_suffix: str) -> list[dict]:
+    """Return an instance's rules, which are recognised by their comment."""
     listing = json.loads(
         _run([*entering(bridge_namespace(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"])
     )
     found = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
-    return [rule for rule in found if rule.get("comment") == instance.name + kind]
+    return [rule for rule in found if rule.get("comment") == instance.name + comment_suffix]
 
 
 def _nft(bridge: str, script: str) -> None:

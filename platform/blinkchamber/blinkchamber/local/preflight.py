@@ -1,4 +1,8 @@
-"""The requirements of a local platform: `up` refuses to start without them, and `doctor` reports them."""
+"""The requirements of a local platform: `up` refuses to start without them, and `doctor` reports them.
+
+An obstacle is a sentence on why a requirement is not met, and is empty if it is met. `namespaces` says whether each
+server gets a network namespace; otherwise they use loopback addresses.
+"""
 
 from __future__ import annotations
 
@@ -63,14 +67,18 @@ def missing_packages(namespaces: bool, components: Collection[str] = tuple(ALL))
     """Return the Debian packages that a platform with these components still needs, in order of name."""
     path = minimal()["PATH"]
     needed = {program: package for program, package in PACKAGES.items() if namespaces or program not in FOR_NAMESPACES}
-    needed |= {"pgbackrest": "pgbackrest"} if "backup" in components else {}
+    if "backup" in components:
+        needed["pgbackrest"] = "pgbackrest"
+    # A program of the same name on the PATH, installed in another way, does as well as the package.
     needed |= {package: package for package in _not_installed(servers_packages(components))}
     missing = {package for program, package in needed.items() if not shutil.which(program, path=path)}
-    return sorted(missing | (set() if pg_bin() else _postgresql_packages()))
+    if not pg_bin():
+        missing |= _postgresql_packages()
+    return sorted(missing)
 
 
 def servers_packages(components: Collection[str] = ("*",)) -> set[str]:
-    """Return the Debian packages that start scripts name in a line of their own."""
+    """Return the packages in the lines `# Debian packages: ...` of these components' start scripts (default: all)."""
     scripts = [script for component in components for script in CHART.glob(f"files/{component}/start.sh")]
     lines = [line for script in scripts for line in re.findall(r"^# Debian packages: (.*)", script.read_text(), re.M)]
     return {package for line in lines for package in line.split()}
@@ -85,7 +93,7 @@ def _not_installed(packages: set[str]) -> set[str]:
 
 
 def _postgresql_packages() -> set[str]:
-    """Return PostgreSQL and repmgr in this release's version; without apt's lists, the packages that depend on them."""
+    """Return the versioned packages of PostgreSQL and repmgr in this Debian; unversioned ones if apt has no lists."""
     package = re.search(r"(?m) (postgresql-\d+)$", _output("apt-cache", "depends", "postgresql"))
     return {package[1], f"{package[1]}-repmgr"} if package else {"postgresql", "repmgr"}
 
@@ -111,12 +119,13 @@ def check_system() -> None:
 
 
 def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | None = None) -> bool:
-    """Return whether to use namespaces (auto, namespaces or loopback); PlatformError says why no platform can run here.
+    """Check everything before a platform starts, and return whether it gets network namespaces.
 
-    Everything is checked before anything starts. An optional part needs its packages only if `values` enable it.
+    `network_kind` is auto, namespaces or loopback. An optional part needs its packages only if `values` enable it.
+    PlatformError says why no platform can run here.
     """
     check_system()
-    text_files.check_names(state_of(name), sys.prefix, CHART)
+    text_files.check_names(state_of(name), sys.prefix, CHART)  # refuses paths that this locale spells unlike UTF-8
     namespaces = _choose_namespaces(network_kind)
     planned = Layout(name, values, "", namespaces).instances() if values else []
     if missing := missing_packages(namespaces, {each.component for each in planned}):
@@ -129,10 +138,12 @@ def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | 
 def _choose_namespaces(network_kind: str) -> bool:
     if network_kind == "loopback":
         return False
-    refusal = "only root can make them"
-    if os.geteuid() == 0:
-        # nothing can be tried without its programs: report those first
-        refusal = network.refusal() if not missing_packages(True, ()) or not network.namespaces_possible() else ""
+    if os.geteuid() != 0:
+        refusal = "only root can make them"
+    elif missing_packages(namespaces=True, components=()) and network.namespaces_possible():
+        refusal = ""  # the full trial needs those packages, so let `check` report them as missing
+    else:
+        refusal = network.refusal()
     if network_kind == "namespaces" and refusal:
         raise PlatformError(f"--network namespaces: {refusal}; `--network loopback` needs none")
     return not refusal
@@ -171,7 +182,9 @@ def _redis_obstacle() -> str:
 
 
 def _user_obstacle() -> str:
-    if user_name(uid := os.geteuid()) != str(uid):
+    uid = os.geteuid()
+    has_name = user_name(uid) != str(uid)
+    if has_name:
         return ""
     return (
         f"user id {uid} has no entry in /etc/passwd and PostgreSQL does not run without one: "
@@ -181,11 +194,13 @@ def _user_obstacle() -> str:
 
 def _state_folder_obstacle(name: str) -> str:
     folder = state_of(name)
-    if re.search(r"""[\s"'`$%:;#\\]""", str(folder)):
+    if re.search(r"""[\s"'`$%:;#\\]""", str(folder)):  # special in shell scripts or configuration files
         why = "the servers do not support this path"
     elif len(os.fsencode(folder)) > LONGEST_PATH:
         why = f"over {LONGEST_PATH} characters"
-    elif not (why := unwritable(folder.parent) or _file_system_obstacle(nearest(folder.parent))):
+    else:
+        why = unwritable(folder.parent) or _file_system_obstacle(nearest(folder.parent))
+    if not why:
         return ""
     return f"the platform's state cannot be in {folder}: {why}; CHAOSBLINK_STATE=FOLDER puts it elsewhere"
 
@@ -201,9 +216,11 @@ def _file_system_obstacle(place: Path) -> str:
 
 def _server_users_obstacle() -> str:
     """Return why the users of the servers that root starts cannot work here."""
-    place = nearest(state_root())
-    users = {group.user for kind in ALL.values() for group in kind.groups if group.user}
-    for user in sorted(users) if os.geteuid() == 0 else ():
+    if os.geteuid() != 0:
+        return ""
+    place = nearest(state_root())  # the nearest folder that exists
+    users = {group.user for server_class in ALL.values() for group in server_class.groups if group.user}
+    for user in sorted(users):
         try:
             group = pwd.getpwnam(user).pw_gid
             enters = subprocess.run(["test", "-x", place], user=user, group=group, extra_groups=[], check=False)
@@ -226,7 +243,8 @@ def _port_obstacle() -> str:
         for socket in psutil.net_connections("tcp")
         if socket.status == psutil.CONN_LISTEN and socket.laddr and socket.laddr.ip in ("0.0.0.0", "::")
     }
-    taken = everywhere & {instance.port for instance in Layout("", load_values(), "", False).instances()}
+    default_layout = Layout(name="", values=load_values(), prefix="", namespaces=False)
+    taken = everywhere & {instance.port for instance in default_layout.instances()}
     if not taken:
         return ""
     return (

@@ -20,21 +20,26 @@ KERNEL_S = 0.05
 
 
 def answering(places: list[Instance], within: float = KERNEL_S, source: Instance | None = None) -> list[str]:
-    """Return the names of the instances that packets reach and return from; a refusal is an answer too."""
+    """Return the names of the instances that answer a TCP connection within `within` seconds; a refusal counts too.
+
+    The connections come from the namespace of `source`, or else from the host, and are all opened at once.
+    """
     with ThreadPoolExecutor(1) as own_thread, ExitStack() as opened:
+        # Entering a namespace changes the calling thread, so a temporary thread makes the sockets.
         sockets = own_thread.submit(_sockets, len(places), source).result()
-        waiting = {opened.enter_context(sock): instance for sock, instance in zip(sockets, places, strict=True)}
-        results = {sock: sock.connect_ex((instance.address, instance.port)) for sock, instance in waiting.items()}
+        targets = {opened.enter_context(sock): instance for sock, instance in zip(sockets, places, strict=True)}
+        results = {sock: sock.connect_ex((instance.address, instance.port)) for sock, instance in targets.items()}
         deadline = time.monotonic() + within
         while pending := [sock for sock, result in results.items() if result == errno.EINPROGRESS]:
-            if not (ready := select.select([], pending, [], max(0.0, deadline - time.monotonic()))[1]):
+            _, ready, _ = select.select([], pending, [], max(0.0, deadline - time.monotonic()))
+            if not ready:
                 break
             results |= {sock: sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for sock in ready}
-        return [waiting[sock].name for sock, result in results.items() if result in (0, errno.ECONNREFUSED)]
+        return [targets[sock].name for sock, result in results.items() if result in (0, errno.ECONNREFUSED)]
 
 
 def _sockets(count: int, source: Instance | None) -> list[socket.socket]:
-    """Move this thread into the instance's namespace for good. A socket stays in the one in which it was made."""
+    """Return non-blocking sockets in the namespace of `source`. This thread stays in that namespace for good."""
     if source:
         with Path("/run/netns", source.node).open("rb") as namespace:
             if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET):

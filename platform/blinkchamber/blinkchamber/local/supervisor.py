@@ -29,8 +29,8 @@ from chaosblink.waiting import require, until
 def configure(layout: Layout, state: Path) -> None:
     """Write supervisord.conf with one program per instance, none of them started.
 
-    Each program is a script that execs the instance, because supervisord's syntax cannot express every value.
-    It leaves its pid in `programs/NAME.pid`, for a platform file.
+    Each program is a script that execs the instance, because supervisord's syntax cannot express every value. It
+    leaves its pid in `programs/NAME.pid`, where the output of `chaosblink describe` says to find it.
     """
     # the namespace frees the shared memory and semaphores of a killed server, as a pod does
     own_ipc = ["unshare", "--ipc"] if layout.namespaces else []
@@ -50,12 +50,13 @@ def configure(layout: Layout, state: Path) -> None:
 
 
 def _nice_prefix(layout: Layout, instance: Instance) -> list[str]:
-    """Return a lower priority for monitoring and backup, which have small CPU requests in a cluster.
+    """Return the `nice` command for an instance, if its priority differs from the usual one.
 
-    The stores and the servers of a login get a higher one, which only root may give. The kernel shares the CPU by
-    thread. After a failover, the edge, identity's single thread, PgPool's parent and the postmaster compete with
-    dozens of new processes, while logins queue up. A Vault leader that falls behind misses its heartbeats. If Redis or
-    its Sentinels starve, they replace a healthy master, which loses writes.
+    Monitoring and backup get a lower priority, like their small CPU requests in a cluster.
+
+    The stores and the servers of a login get a higher one, which only root may give. After a failover they compete
+    with dozens of new processes while logins queue up. A Vault leader that starves misses its heartbeats, and
+    starving Sentinels replace a healthy master, which loses writes.
     """
     preferred = ("edge", "identity", "pgpool", "postgresql", "redis", "sentinel", "vault")
     if instance.component in preferred and os.geteuid() == 0:
@@ -66,8 +67,11 @@ def _nice_prefix(layout: Layout, instance: Instance) -> list[str]:
 ALIVE = ("STARTING", "RUNNING", "STOPPING")
 """States of a program that has a process."""
 AUTOGROUP = "-10"
-"""Nice value of the servers' session, a weight of nine processes. The kernel shares the CPU among sessions (sched(7)):
-each PostgreSQL process has its own, and all other servers together would get only as much CPU as one of them."""
+"""The nice value of supervisord's session, which gives it the weight of nine sessions.
+
+The kernel shares the CPU among sessions (sched(7)). Each PostgreSQL process has its own, so without this, all other
+servers together would get only as much CPU as one of them.
+"""
 EXECS_WITHIN_S = 3
 """Seconds from supervisord's fork to the exec, on saturated cores."""
 STOPS_WITHIN_S = 20.0
@@ -101,7 +105,8 @@ class Supervisor:
 
     def start(self, name: str) -> None:
         """Start a program; no error if it already runs."""
-        self._call("startProcess", name, False, tolerate=Faults.ALREADY_STARTED)
+        wait = False
+        self._call("startProcess", name, wait, tolerate=Faults.ALREADY_STARTED)
 
     def stop(self, name: str) -> None:
         """Stop a program and wait until it is gone; no error when it does not run.
@@ -110,14 +115,16 @@ class Supervisor:
         its exec; it has nothing to finish, and is killed.
         """
         young_since = int(time.time()) - EXECS_WITHIN_S  # supervisord rounds a start down to whole seconds
-        self._call("stopProcess", name, False, tolerate=Faults.NOT_RUNNING)
+        wait = False
+        self._call("stopProcess", name, wait, tolerate=Faults.NOT_RUNNING)
         stopped_at = time.monotonic()
 
         def gone() -> bool:
             info = self._call("getProcessInfo", name)
             if info["statename"] not in ALIVE:
                 return True
-            if info["pid"] and info["start"] >= young_since and time.monotonic() - stopped_at > 0.5:
+            may_have_lost_signal = info["start"] >= young_since and time.monotonic() - stopped_at > 0.5
+            if info["pid"] and may_have_lost_signal:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(info["pid"], signal.SIGKILL)
             return False
@@ -127,7 +134,7 @@ class Supervisor:
     def pid(self, name: str) -> int:
         """Return the pid of the program's main process, 0 while it is down."""
         info = self._call("getProcessInfo", name)
-        # stopping (40) still has a process, backoff (30) and exited (100) name a dead one
+        # In other states, such as BACKOFF and EXITED, supervisord may still report the pid of a dead process.
         return int(info["pid"]) if info["statename"] in ALIVE else 0
 
     def statename(self, name: str) -> str:
@@ -138,12 +145,13 @@ class Supervisor:
         """Kill supervisord, so that it does not restart what is killed next; no error if it is already dead."""
         with contextlib.suppress(FileNotFoundError, ValueError, psutil.NoSuchProcess):
             daemon = psutil.Process(int((self._state / "supervisord.pid").read_text()))
-            if str(self._state) in " ".join(daemon.cmdline()):
+            if str(self._state) in " ".join(daemon.cmdline()):  # else another program has got that pid since
                 daemon.kill()
                 # a container's init often does not reap: a zombie counts as gone
                 until(lambda: started(daemon.pid) is None, within=5, what="supervisord is gone", every=0.05)
 
     def _call(self, method: str, *arguments: Any, tolerate: int | None = None) -> Any:
+        """Call a method of supervisord's API; return None if it fails with the fault code `tolerate`."""
         # the name in the address is never resolved: the transport speaks to the socket
         transport = SupervisorTransport(None, None, f"unix://{self._state}/supervisor.sock")
         try:

@@ -3,6 +3,9 @@
 A local platform runs all its servers on this machine under supervisord, each in its own network namespace if possible,
 and otherwise on its own loopback address. Its `Layout` has the servers' names and addresses, and is stored in
 platform.json in the platform's state folder.
+
+A `Target` is the engine's view of the platform under test. An instance is one server, and the edge is the HAProxy in
+front of all of them.
 """
 
 from __future__ import annotations
@@ -66,8 +69,8 @@ def read_record(name: str) -> tuple[Layout, str]:
         record = json.loads((state / "platform.json").read_text())
         text_files.check_format(record, state / "platform.json")
     except FileNotFoundError:
-        roots = os.geteuid() and (ROOTS_STATE / name).exists()
-        hint = "root has one: use sudo" if roots else f"bring one up with `chaosblink up --name {name}`"
+        root_has_one = os.geteuid() != 0 and (ROOTS_STATE / name).exists()
+        hint = "root has one: use sudo" if root_has_one else f"bring one up with `chaosblink up --name {name}`"
         raise PlatformError(f"no platform {name!r} here: {hint}") from None
     except PermissionError:
         raise _of_another_user(state) from None
@@ -76,7 +79,7 @@ def read_record(name: str) -> tuple[Layout, str]:
 
 def own_state(name: str) -> Path:
     """Return the folder of a platform that this user may change now; PlatformError says why there is none."""
-    read_record(name)
+    read_record(name)  # raises if there is no such platform
     state = state_of(name)
     if os.geteuid() not in (0, state.stat().st_uid):
         raise _of_another_user(state)
@@ -133,10 +136,10 @@ class LocalTarget(ChartTarget):
     kind = "local"
 
     def __init__(self, name: str) -> None:
-        forget_network()
+        forget_network()  # removes the user's proxy settings, and the like, from the environment
         self.layout, self.phase = read_record(name)
         self.name = name
-        self.options = "" if name == DEFAULT_NAME else f"--name {name}"
+        self.options = "" if name == DEFAULT_NAME else f"--name {name}"  # what selects it on a command line
         self.settings: dict[str, Any] = self.layout.values
         self.state = own_state(name)
         self.supervisor = Supervisor(self.state)
@@ -150,6 +153,7 @@ class LocalTarget(ChartTarget):
         return self.layout.instances(component)
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
+        """Return the pid and the start time of an instance's main process; None while it is down."""
         pid = self.supervisor.pid(instance.name)
         try:
             return Lifetime(pid, psutil.Process(pid).create_time()) if pid else None
@@ -157,16 +161,18 @@ class LocalTarget(ChartTarget):
             return None
 
     def processes(self, instance: Instance) -> list[int]:
+        """Return the pids of an instance, its main process first."""
         main = self.supervisor.pid(instance.name)
         return sorted(processes_of(self.layout, self.state, [instance]), key=lambda pid: (pid != main, pid))
 
     def whereabouts(self, instance: Instance) -> dict[str, str]:
+        """Return how the observer recognises an instance's processes: by network namespace or working directory."""
         if self.layout.namespaces:
             return {"netns": f"/run/netns/{instance.node}"}
         return {"directory": f"{self.state}/instances/{instance.name}"}
 
     def stop(self, instance: Instance) -> None:
-        """Repeat the request if the instance has just died: supervisord must restart it before it can stop it."""
+        """Stop an instance. If it has just died, ask again: supervisord must restart it before it can stop it."""
 
         def stopped() -> bool:
             self.supervisor.stop(instance.name)
@@ -181,6 +187,7 @@ class LocalTarget(ChartTarget):
         return instance not in self.instances()
 
     def empty(self, instance: Instance) -> int:
+        """Remove a stopped instance's data, and return the number of files that it had."""
         data = self.state / "instances" / instance.name / "data"
         if self.processes(instance):
             raise PlatformError(f"{instance.name} runs: its data is not removed")
@@ -189,6 +196,7 @@ class LocalTarget(ChartTarget):
         return files
 
     def endpoint(self, name: str) -> tuple[str, int]:
+        """Return the address and the port at which clients reach a service through the first edge."""
         edge = self.layout.edges[0]
         ports = {"identity": edge.port, "vault": edge.port, "postgresql": 5432, "redis-master": 6379}
         if name not in ports:
@@ -200,10 +208,11 @@ class LocalTarget(ChartTarget):
         return self.state / "logs" / f"{instance.name}.log"
 
     def log_end(self, instance: Instance) -> float:
+        """Return the present end of an instance's log, for the `after` of `log`."""
         return len(self.log(instance))
 
     def log(self, instance: Instance, after: float = 0) -> str:
-        """Read the rotated part first: the supervisor rotates a log once."""
+        """Return an instance's log from the character `after` on. It begins with the one rotated part."""
         base = self.log_file(instance)
         parts = [path for path in (base.with_name(base.name + ".1"), base) if path.exists()]
         return "".join(path.read_text(errors="replace") for path in parts)[int(after) :]
@@ -221,11 +230,13 @@ class LocalTarget(ChartTarget):
         return [*enter(self.layout, self.state, instance), *command], variables
 
     def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
+        """Drop an instance's packets in these directions; without `clients`, not those of the test clients."""
         if refusal := self.cannot("isolate"):
             raise PlatformError(refusal)
         network.partition(self.layout, instance, inbound, outbound, clients)
 
     def rejoin(self, instance: Instance) -> None:
+        """Undo `isolate`."""
         if self.layout.namespaces:
             network.heal(self.layout, instance)
 
@@ -246,10 +257,11 @@ class LocalTarget(ChartTarget):
         return self.layout.namespaces
 
     def spared(self) -> list[str]:
-        """Return no address: every packet of an instance uses its link."""
+        """Return the addresses that network faults must spare: none, because no kubelet probes the servers."""
         return []
 
     def dropped(self, instance: Instance) -> int | None:
+        """Return how many packets `isolate` has dropped; None if the instance is not isolated."""
         return network.dropped(self.layout, instance) if self.layout.namespaces else None
 
     def reached_by(self, instance: Instance) -> list[str]:
@@ -262,6 +274,7 @@ class LocalTarget(ChartTarget):
         return bool(reachability.answering([instance], within))
 
     def cannot(self, fault: str) -> str:
+        """Return why a fault is impossible here; empty if it is possible."""
         if fault.startswith(WHOLE_NODE):
             return "a local platform has no nodes of several servers; use a kind cluster"
         if fault == "isolate" and not self.layout.namespaces:

@@ -65,6 +65,7 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
     except PlatformError:  # the lists of packages are missing or too old
         _run("apt-get", "update")
         lacking = _lacking(wanted)
+    # The folder's name is a hash of everything that goes into it.
     accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
     key = hashlib.sha256("\n".join([*lacking, *users, *accounts]).encode()).hexdigest()[:12]
     destination = root / "unpacked" / key
@@ -86,7 +87,8 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
 def _lacking(wanted: list[str]) -> list[str]:
     """Return `name version` of each wanted package and of each dependency that this machine lacks."""
     command = ["apt-get", "--simulate", "--no-install-recommends", "--reinstall", "install", *wanted]
-    return sorted(" ".join(found) for found in re.findall(r"^Conf (\S+) \((\S+)", _run(*command), re.MULTILINE))
+    simulated = re.findall(r"^Conf (\S+) \((\S+)", _run(*command), re.MULTILINE)  # Conf postfix (3.7.11-0 ...
+    return sorted(f"{name} {version}" for name, version in simulated)
 
 
 def _unpack(names: list[str], folder: Path, tree: Path) -> None:
@@ -105,7 +107,8 @@ def _unpack(names: list[str], folder: Path, tree: Path) -> None:
 
 def _add_users(users: list[str], etc: Path) -> None:
     """Write this machine's users and groups, and add those of `users` that it lacks, each with its own group."""
-    groups, accounts = Path("/etc/group").read_text(), Path("/etc/passwd").read_text()
+    groups = Path("/etc/group").read_text()
+    accounts = Path("/etc/passwd").read_text()
     for number, user in enumerate(dict.fromkeys(users), FIRST_ID):
         if not re.search(rf"^{user}:", groups, re.MULTILINE):
             groups += f"{user}:x:{number}:\n"
@@ -125,5 +128,5 @@ def _run(*command: str, cwd: Path | None = None) -> str:
         raise PlatformError(f"{command[0]} did not end within {WITHIN_S:g} s") from None
     if done.returncode:
         why = (done.stderr.strip() or "no reason given").splitlines()[-1]
-        raise PlatformError(f"packages cannot be unpacked: {' '.join(command[:1])}: {why}")
+        raise PlatformError(f"packages cannot be unpacked: {command[0]}: {why}")
     return done.stdout

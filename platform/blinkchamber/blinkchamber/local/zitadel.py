@@ -1,4 +1,7 @@
-"""Sets up ZITADEL or its stand-in on a local platform, and passes its ids and secrets to the other servers."""
+"""Sets up ZITADEL or its stand-in on a local platform, and passes its ids and secrets to the other servers.
+
+The stand-in is our imitation of ZITADEL. The set-up creates the test suite's OAuth clients and users.
+"""
 
 from __future__ import annotations
 
@@ -33,15 +36,18 @@ def set_up(target: LocalTarget) -> None:
     """Create the suite's clients and users, before the servers that need them start; PlatformError if that fails."""
     secrets = target.state / "secrets"
     homes = [target.state / "instances" / each.name for each in target.instances("identity")]
+    # The node that has initialised the database has written the first administrator's token into its folder.
     tokens = [file for home in homes for file in home.glob("data/admin-token")]
     if not tokens:
         raise PlatformError("ZITADEL wrote no administrator's token: remove ZITADEL_FIRSTINSTANCE_* from zitadel.env")
     write_private(secrets / "zitadel-admin-token", tokens[0].read_bytes())
     tokens[0].unlink()
-    order = zitadel_clients.request_fields(target.settings, target.secret, target.secret("zitadel-admin-token"))
-    order |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
+    request = zitadel_clients.request_fields(target.settings, target.secret, target.secret("zitadel-admin-token"))
+    request |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
     command = [sys.executable, "-m", zitadel_clients.MODULE]
-    done = subprocess.run(command, input=json.dumps(order), env=minimal(), capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command, input=json.dumps(request), env=minimal(), capture_output=True, text=True, check=False
+    )
     if done.returncode:
         last_line = done.stderr.strip().rpartition("\n")[2]
         raise PlatformError(f"ZITADEL's set-up failed: {last_line}")
@@ -51,6 +57,7 @@ def set_up(target: LocalTarget) -> None:
 
 
 def _hand_out(target: LocalTarget, name: str, text: str) -> None:
+    """Replace a secret file in the folder of every instance that uses it."""
     for instance in target.instances():
         if name in target.layout.secrets(instance):
             file = target.state / "instances" / instance.name / "secrets" / name
