@@ -2,6 +2,9 @@
 
 It patches the vDSO of the server's processes, so it works only on a local platform. t0 is the moment from which the
 outage is measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong. The vDSO is the kernel's library from which programs read the time (vdso.py).
 """
 
 from __future__ import annotations
@@ -33,64 +36,70 @@ class ClockJump:
     """Proven by the time that the server itself tells. t0 is the earliest moment at which its clock can be wrong."""
 
     needs = Needs.NAMESPACES
+    # Random series of faults may draw this one, with these arguments, if the component allows it.
     traits = Traits(cards=(Card(9, {"seconds": 300}, only_if="takes_clock_jumps"),))
 
     lacks = staticmethod(vdso.lacks)
 
     def __init__(self, target: LocalTarget, seconds: int = 300) -> None:
-        self._target, self._seconds = target, whole_number("clock-jump: seconds", seconds, -YEAR_S, YEAR_S)
+        self._target = target
+        self._seconds = whole_number("clock-jump: seconds", seconds, -YEAR_S, YEAR_S)
         if abs(self._seconds) <= 2 * TOLERANCE_S:
             raise FaultError(f"clock-jump: {seconds} s cannot be proven; jump by more than {2 * TOLERANCE_S} s")
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Shift the clock of the victims' processes and return once each victim tells the wrong time."""
-        asked, proofs = time.monotonic_ns(), []
+        asked = time.monotonic_ns()
+        proofs = []
         for victim, instance in pairs(self._target, victims):
             if instance.component not in CLOCKS:
                 raise FaultError(f"{instance.name} cannot be asked for its time; choose one of {', '.join(CLOCKS)}")
             for pid in self._target.processes(instance):
                 _patch(pid, partial(vdso.shift, seconds=self._seconds))
-            ahead = until(partial(self._jumped, instance), WITHIN_S, f"{instance.name} tells the wrong time")
-            proofs.append(victim.life | {"ahead_s": ahead})
+            ahead = until(partial(self._seen_jump_s, instance), WITHIN_S, f"{instance.name} tells the wrong time")
+            proofs.append(victim.life | {"ahead_s": ahead})  # `life` identifies the victim's process
         return Effect("clock-jump", victims, asked, {"asked": asked, "seconds": self._seconds, "victims": proofs})
 
     def revert(self, effect: Effect) -> None:
         for instance in instances_of(self._target, effect.victims):
-            until(partial(self._restored, instance), WITHIN_S, f"{instance.name} has the right time", every=0.01)
-            if not effect.proof:  # the injector may have died while a process was stopped
+            until(partial(self._restore_all, instance), WITHIN_S, f"{instance.name} has the right time", every=0.01)
+            # Without a proof, `inject` has not finished, and may have left a process stopped.
+            if not effect.proof:
                 processes.send_to(processes.living(self._target.processes(instance)), signal.SIGCONT)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        shifted = {instance.name: self._shifted(instance) for instance in instances_of(self._target, victims)}
+        shifted = {instance.name: self._shifted_pids(instance) for instance in instances_of(self._target, victims)}
         return [f"{name}: processes {pids} still have the wrong time" for name, pids in shifted.items() if pids]
 
-    def _jumped(self, instance: Instance) -> float | None:
+    def _seen_jump_s(self, instance: Instance) -> float | None:
         """Return how far the server's clock is ahead, if that is the jump."""
         client = components.of(self._target, instance.component).client(instance)
         ahead = CLOCKS[instance.component](client) - time.time()
         return round(ahead, 1) if abs(ahead - self._seconds) <= TOLERANCE_S else None
 
-    def _shifted(self, instance: Instance) -> list[int]:
+    def _shifted_pids(self, instance: Instance) -> list[int]:
         return [pid for pid in self._target.processes(instance) if vdso.shifted(pid)]
 
-    def _restored(self, instance: Instance) -> bool:
+    def _restore_all(self, instance: Instance) -> bool:
         """Restore every clock, and return whether no child has inherited a wrong one meanwhile."""
-        for pid in self._shifted(instance):
+        for pid in self._shifted_pids(instance):
             _patch(pid, vdso.restore)
-        return not self._shifted(instance)
+        return not self._shifted_pids(instance)
 
 
 def _patch(pid: int, change: Callable[[int], None]) -> None:
     """Stop a process for a moment and change its vDSO; no error if it is gone."""
 
     def changed() -> bool:
+        """Change the vDSO if every thread has stopped at a safe place, and return whether nothing is left to do."""
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             if vdso.patchable(pid):
                 change(pid)
                 return True
-        return processes.started(pid) is None
+        return processes.started(pid) is None  # it has ended
 
     def attempt() -> bool:
+        """Stop the process and try for 0.3 s. If a thread is at an unsafe place, it runs on before the next attempt."""
         with processes.held(processes.living([pid])) as handles:
             try:
                 processes.send(handles, signal.SIGSTOP)

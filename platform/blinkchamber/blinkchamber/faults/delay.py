@@ -2,6 +2,9 @@
 
 A sidecar, delay_line.py, holds the packets back in the server's network namespace, so the kernel needs no netem. t0 is
 the moment from which the outage is measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong.
 """
 
 from __future__ import annotations
@@ -28,19 +31,20 @@ class Delay:
     needs = Needs.NAMESPACES
 
     def __init__(self, target: Breakable, ms: int = 100) -> None:
-        self._target, self._ms = target, whole_number("delay: ms", ms, 1, 2000)
+        self._target = target
+        self._ms = whole_number("delay: ms", ms, 1, 2000)
         self._sidecar = Sidecar(target, str(Path(__file__).with_name("delay_line.py")))
 
     @staticmethod
     def lacks() -> str:
         """Return what this machine lacks for the fault."""
-        why = network.trial(f"ip tuntap add {DEVICE} mode tun")
-        return why and f"TUN devices ({why})"
+        error = network.trial(f"ip tuntap add {DEVICE} mode tun")
+        return f"TUN devices ({error})" if error else ""
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Delay the victims' packets and return once a round trip to each takes that long."""
         asked = time.monotonic_ns()
-        proofs = [victim.life | self._delayed(instance) for victim, instance in pairs(self._target, victims)]
+        proofs = [victim.life | self._start_delay(instance) for victim, instance in pairs(self._target, victims)]
         return Effect("delay", victims, asked, {"asked": asked, "ms": self._ms, "victims": proofs})
 
     def revert(self, effect: Effect) -> None:
@@ -54,7 +58,8 @@ class Delay:
             if self._sidecar.running(instance) or f"dev {DEVICE}" in network.routes(instance)
         ]
 
-    def _delayed(self, instance: Instance) -> dict[str, Any]:
+    def _start_delay(self, instance: Instance) -> dict[str, Any]:
+        """Start an instance's sidecar, and return the round trips before and after as the proof."""
         before = round_trip_ms(instance)
         self._sidecar.start(instance, DEVICE, instance.address, self._ms)
         after = round_trip_ms(instance)

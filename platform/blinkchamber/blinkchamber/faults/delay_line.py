@@ -18,7 +18,7 @@ from collections import deque
 from ipaddress import IPv4Network
 from pathlib import Path
 
-TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
+TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000  # from linux/if_tun.h
 QUEUE = 20_000
 """Packets held at most, 30 MB. Further ones are dropped, as by a router."""
 
@@ -39,18 +39,23 @@ def main(device: str, address: str, ms: str) -> None:
     """Send each diverted packet through eth0 when it is due."""
     wire = socket.socket(socket.AF_INET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_RAW)
     wire.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
-    tun, delay = divert(device, address), float(ms) / 1000
-    print("ok", flush=True)
-    held: deque[tuple[float, bytes]] = deque()
+    tun = divert(device, address)
+    delay_s = float(ms) / 1000
+    print("ok", flush=True)  # the fault waits for this line
+    held: deque[tuple[float, bytes]] = deque()  # when each packet is due, and the packet
     while True:
-        if select.select([tun], [], [], max(0.0, held[0][0] - time.monotonic()) if held else None)[0]:
+        until_next_due_s = max(0.0, held[0][0] - time.monotonic()) if held else None
+        readable, _, _ = select.select([tun], [], [], until_next_due_s)
+        if readable:
             packet = os.read(tun, 2048)
-            if packet[0] >> 4 == 4 and len(held) < QUEUE:  # IPv4
-                held.append((time.monotonic() + delay, packet))
+            is_ipv4 = packet[0] >> 4 == 4
+            if is_ipv4 and len(held) < QUEUE:
+                held.append((time.monotonic() + delay_s, packet))
         while held and held[0][0] <= time.monotonic():
             _, packet = held.popleft()
             with contextlib.suppress(OSError):
-                wire.sendto(packet, (socket.inet_ntoa(packet[16:20]), 0))
+                destination = socket.inet_ntoa(packet[16:20])
+                wire.sendto(packet, (destination, 0))
 
 
 if __name__ == "__main__":

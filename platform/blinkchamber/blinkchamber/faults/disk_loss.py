@@ -10,7 +10,7 @@ from chaosblink.platforms.interface import Supervised
 
 
 class DiskLoss(Kill):
-    """SIGKILL the server, remove its data, and start it. t0 is the same as for `kill`."""
+    """SIGKILL the server, remove its data, and start it. As for `kill`, the outage counts from the signal."""
 
     def __init__(self, target: Supervised, stays_down: bool = False) -> None:
         """Keep the server down meanwhile, so that no supervisor starts it on half-deleted data.
@@ -23,9 +23,10 @@ class DiskLoss(Kill):
     def inject(self, victims: list[Victim]) -> Effect:
         """Kill, empty and start; FaultError if there was no data."""
         effect = super().inject(victims)
-        self._servers(victims).kill_newborn()  # children of a start script that was restarted and stopped meanwhile
+        # The supervisor may have restarted the start script before it was told not to, and its children may be alive.
+        self._servers(victims).kill_newborn()
         instances = instances_of(self._target, victims)
-        lost = {instance.name: self._target.empty(instance) for instance in instances}
+        lost = {instance.name: self._target.empty(instance) for instance in instances}  # how many files each had
         if empty := [name for name, files in lost.items() if not files]:
             raise FaultError(f"disk-loss: {', '.join(empty)} had written nothing")
         if self._starts_at_once:

@@ -1,4 +1,8 @@
-"""The full-disk fault on a local platform: strace fails a server's writes with ENOSPC."""
+"""The full-disk fault on a local platform: strace fails a server's writes with ENOSPC.
+
+The engine's `NoSpace` does the work. It asks its `verbs_class`, which acts on the machine, which system calls to
+fail below which folders.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +13,14 @@ from chaosblink.platforms import Instance
 
 
 class _InDataFolders(LocalVerbs):
-    """Fails all writes to a server's data folder, unless its product has a script that knows better."""
+    """Fails all writes to a server's data folder, unless the engine has a more exact plan for that product."""
 
     def _plan_full_disk(self, instance: Instance) -> FullDiskPlan:
         if storage.of_product(instance.component):
             return super()._plan_full_disk(instance)
         data = self._target.state.resolve() / "instances" / instance.name / "data"
-        differs = "On a real full disk, overwrites still succeed, and new files fail too."
-        return FullDiskPlan(WRITES, differs, [str(data)])
+        caveat_for_report = "On a real full disk, overwrites still succeed, and new files fail too."
+        return FullDiskPlan(WRITES, caveat_for_report, [str(data)])
 
 
 class FullDisk(NoSpace):

@@ -2,6 +2,9 @@
 
 Identity is the login service, whose pods get their secrets from that injector. t0 is the moment from which the outage
 is measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from chaosblink.waiting import until
 REPLACEMENT_S = 30.0
 """The controller retries immediately, and its call to a missing webhook times out after 10 s (timeoutSeconds)."""
 NAMESPACE, SERVICE, WEBHOOK = "blinkchamber", "vault-agent-injector-svc", "vault.hashicorp.com"
+"""The injector's namespace, and the names of its Service and its webhook."""
 
 
 class InjectorDown(scale.Rescaling):
@@ -33,16 +37,19 @@ class InjectorDown(scale.Rescaling):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return identity's pods with the injector's state; FaultError for other victims or an incomplete injector."""
         victims = super().victims(selector, seed)
-        if [workload[:2] for workload in workloads(victims)] != [("Deployment", "identity")]:
+        kinds_and_namespaces = [workload[:2] for workload in workloads(victims)]
+        if kinds_and_namespaces != [("Deployment", "identity")]:
             raise FaultError("injector-down: only identity's pods use the injector")
         return scale.record(self._target.api, NAMESPACE, chart_names.INJECTOR, victims)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Remove the injector, delete the pods, and return once a replacement was refused or created."""
-        api, recorded = self._target.api, scale.recorded_of(victims)
+        api = self._target.api
+        recorded = scale.recorded_of(victims)  # the injector's Deployment before the fault
         before = self._pod_uids(victims)
         self._scale_to_zero(recorded)
-        begun, departures = time.monotonic_ns(), Departures(self._target, victims)
+        begun = time.monotonic_ns()
+        departures = Departures(self._target, victims)  # notes when each pod begins to terminate
         for victim in victims:
             delete(self._target, victim)
         departures.until_gone()
@@ -94,10 +101,11 @@ class InjectorDown(scale.Rescaling):
 
 def endpoints(api: Api) -> int:
     """Return the number of endpoints of the webhook's Service."""
-    what, path = f"list endpointslices of {SERVICE}", f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
+    what = f"list endpointslices of {SERVICE}"
+    path = f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
     slices = api.ask(what, path, labelSelector=f"kubernetes.io/service-name={SERVICE}")["items"]
-    ends = [end for each in slices for end in each.get("endpoints") or []]
-    return len([end for end in ends if (end.get("conditions") or {}).get("ready", True)])
+    listed = [endpoint for each in slices for endpoint in each.get("endpoints") or []]
+    return len([endpoint for endpoint in listed if (endpoint.get("conditions") or {}).get("ready", True)])
 
 
 def refusal(deployment: Json) -> str:

@@ -24,22 +24,26 @@ class LocalDriver(faults.Driver):
     controls_machine = True
 
     def refusal(self, name: str) -> str:
+        """Return why the fault of this name is impossible here; empty if it is possible."""
         if faults.needs(name) is not Needs.NAMESPACES:
             return super().refusal(name)
-        if self.target.cannot("isolate"):
+        has_no_namespaces = self.target.cannot("isolate")
+        if has_no_namespaces:
             return (
                 f"{name} needs namespaces, and this platform runs on loopback addresses; `chaosblink doctor` says why"
             )
-        return f"{name} needs {missing}" if (missing := _lacks(name)) else ""
+        missing = _lacks(name)
+        return f"{name} needs {missing}" if missing else ""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        """Return the object that injects and reverts a fault; `ttl` is its longest duration in seconds."""
         if replacement := _replacement(name):
             return faults.made(name, replacement, self.target, arguments)
         return super().fault(name, arguments, ttl)
 
     def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
-        """Follow the failover in the servers' logs."""
-        from blinkchamber.faults.staged import by_logs  # imports the components, which a guardian does not need
+        """Break the leader `old`, and react when the servers' logs show a chosen stage of the failover."""
+        from blinkchamber.faults.staged import by_logs  # slow to import, and undoing a fault does not need it
 
         return by_logs(self.target, staging, old, ttl)
 
@@ -70,6 +74,6 @@ def _lacks(name: str) -> str:
 
     fault_class: Any = _replacement(name) or faults.class_of(name)
     if issubclass(fault_class, DiskFault):
-        why = network.trial("strace -qq --trace=none true")
-        return why and f"strace, which `make packages` installs, and the right to trace ({why})"
+        error = network.trial("strace -qq --trace=none true")
+        return f"strace, which `make packages` installs, and the right to trace ({error})" if error else ""
     return str(fault_class.lacks()) if hasattr(fault_class, "lacks") else ""

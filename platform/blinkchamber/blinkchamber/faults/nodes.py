@@ -2,6 +2,9 @@
 
 The run is in a pod, so it sends these faults to the node driver on the cluster's host. That driver has the same
 interface as the agents that break single pods.
+
+A victim's `place` is a dictionary that says where it is; here it describes the node. `Traits` tell the checkers what
+to expect of a fault, and `ttl` is its longest duration in seconds.
 """
 
 from __future__ import annotations
@@ -43,10 +46,12 @@ class NodeFault(AgentFault):
             if len(nodes) != 1 or not nodes[0]:
                 raise FaultError(f"{selector} is not on one node: {', '.join(nodes)}")
             wanted = {"name": nodes[0]}
+        # The driver answers with the node's container and its start time, in the form of a victim.
         (content,) = self._target.host().ask("lifetimes", {"pods": [wanted]}).result
         node = journal.victim_of(content)
-        carried = [instance.name for instance in self._target.instances() if instance.node == node.instance]
-        return [replace(node, instance=name) for name in carried or [node.instance]]
+        node_name = node.instance
+        on_node = [instance.name for instance in self._target.instances() if instance.node == node_name]
+        return [replace(node, instance=name) for name in on_node or [node_name]]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have the driver inject it. The proof for the node applies to every instance on it."""
@@ -56,9 +61,11 @@ class NodeFault(AgentFault):
         return replace(effect, fault=WHOLE_NODE + self._name, proof={**effect.proof, "victims": entries})
 
     def _peers(self, victims: list[Victim]) -> Places:  # noqa: ARG002
+        """Return no peers, because a node is cut off from everything."""
         return {}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
+        """Return whom to ask, and about which victims: the host's driver, with the node as the only victim."""
         node = victims[0].place["name"]
         return {node: (self._target.host(), [replace(victims[0], instance=node)])}
 

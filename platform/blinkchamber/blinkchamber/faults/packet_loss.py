@@ -2,6 +2,8 @@
 
 The engine's fault puts its rules into the server's own network namespace. These subclasses move them to the bridge that
 connects the namespaces, and keep everything else.
+
+The fault (`PacketLoss`) acts through its `verbs_class`, which has one `network_class` object for each victim.
 """
 
 from __future__ import annotations
@@ -21,9 +23,11 @@ class _BridgePort(LocalNetwork):
     """One victim's port on the bridge."""
 
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
+        """Prepare the loss of this share of the packets. On the bridge, it always applies to both directions."""
         self._lose = partial(network.lose_packets, self._target.layout, self.instance, percent)
 
     def apply(self) -> Span:
+        """Begin the loss, and return the times between which it has begun."""
         asked = time.monotonic_ns()
         self._lose()
         return Span(asked, time.monotonic_ns())
@@ -32,9 +36,11 @@ class _BridgePort(LocalNetwork):
         network.heal(self._target.layout, self.instance, network.LOSS)
 
     def left(self) -> list[str]:
+        """Return a line if the rule is still there."""
         return [] if self.dropped() is None else [f"{self.instance.name} still loses packets"]
 
     def dropped(self) -> int | None:
+        """Return the number of dropped packets; None if there is no rule."""
         return network.dropped(self._target.layout, self.instance, network.LOSS)
 
 
@@ -52,5 +58,5 @@ class PacketLoss(links.PacketLoss):
     @staticmethod
     def lacks() -> str:
         """Return what this machine lacks for the fault."""
-        why = network.trial("nft 'add table t; add chain t c; add rule t c numgen random mod 2 < 1 drop'")
-        return why and f"random numbers in nftables ({why})"
+        error = network.trial("nft 'add table t; add chain t c; add rule t c numgen random mod 2 < 1 drop'")
+        return f"random numbers in nftables ({error})" if error else ""

@@ -2,6 +2,9 @@
 
 The victim is the server that renews certificates. It replaces the CA when it gets SIGUSR1, the signal that a switchover
 sends too, so that fault is reused to deliver it. t0 is the moment from which the outage is measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from chaosblink.platforms import Instance, Target, in_cluster
 from chaosblink.waiting import until
 
 WITHIN_S, IN_CLUSTER_S = 90.0, 480.0
-"""Three steps of 12 s each (100 s in a cluster), plus a margin for a busy machine."""
+"""Seconds for the replacement, locally and in a cluster: three steps of 12 s (100 s) each, plus a margin."""
 ANSWERS_S = 2.0
 """Seconds for one TLS handshake."""
 
@@ -51,15 +54,15 @@ class ReplaceCa:
         return self._signal.residue(victims)
 
 
-def replaced(target: Target, ask: Callable[[], Effect]) -> Effect:
+def replaced(target: Target, send_signal: Callable[[], Effect]) -> Effect:
     """Request a new CA and return the effect once it has replaced the old one everywhere."""
     before = _trusted(target)
-    effect = ask()
+    effect = send_signal()
     servers = speaking_tls(target)
 
     def done() -> bool:
-        now = _trusted(target)
-        return not now & before and all(shows(target, *each) for each in servers)
+        trusts_old_ca = bool(_trusted(target) & before)
+        return not trusts_old_ca and all(shows(target, instance, host) for instance, host in servers)
 
     within = WITHIN_S if target.kind == "local" else IN_CLUSTER_S
     until(done, within, "every server shows a certificate of a new CA", every=0.5)
@@ -74,6 +77,7 @@ def _trusted(target: Target) -> set[str]:
 
 def speaking_tls(target: Target) -> list[tuple[Instance, str]]:
     """Return every server that uses TLS from the first byte, with the name in its certificate."""
+    # A component's `question` is the request that checks an instance. It has a `host` only if it is sent over TLS.
     hosts = {
         name: server_class.question.host
         for name, server_class in ALL.items()

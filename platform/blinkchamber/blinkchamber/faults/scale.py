@@ -1,6 +1,9 @@
 """Scale: add one pod to a Deployment, as `kubectl scale` does, and restore the number when reverted.
 
 Also the base of all faults that change a number of pods: record it first, then restore it.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong. t0 is the moment from which the outage is measured.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ SCALED_S = 90.0
 """A pod has 30 s to terminate; a new one is scheduled, reads its secrets and passes its probe."""
 PLACE = "scaled"
 """The key of `Recorded` in a victim's `place`, the dictionary that the journal keeps for the undo."""
-OVER = ("Succeeded", "Failed")
+COMPLETED = ("Succeeded", "Failed")
 """The phases of a pod that has completed."""
 
 
@@ -71,24 +74,29 @@ class Scale(Rescaling):
         asked = time.monotonic_ns()
         scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
         answered = time.monotonic_ns()
-        now = until(lambda: self._grown(recorded), SCALED_S, f"{recorded.name} has one more ready pod", every=0.2)
-        (new,) = [pod["metadata"]["uid"] for pod in now if pod["metadata"]["uid"] not in recorded.pods.values()]
+        ready_pods = until(
+            lambda: self._pods_once_grown(recorded), SCALED_S, f"{recorded.name} has one more ready pod", every=0.2
+        )
+        (new_uid,) = [
+            pod["metadata"]["uid"] for pod in ready_pods if pod["metadata"]["uid"] not in recorded.pods.values()
+        ]
         proof = {
-            "victims": [{"instance": one.instance, "uid": one.place["uid"], "beside": new} for one in victims],
-            "bracket": bracket(asked, answered),
+            "victims": [{"instance": one.instance, "uid": one.place["uid"], "beside": new_uid} for one in victims],
+            "bracket": bracket(asked, answered),  # the fault began between these times
             "workload": recorded.name,
             "ready_before": recorded.replicas,
-            "ready_after": len(now),
-            "nodes": {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in now},
+            "ready_after": len(ready_pods),
+            "nodes": {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in ready_pods},
         }
         return Effect("scale", victims, asked, proof)
 
-    def _grown(self, recorded: Recorded) -> list[Json]:
+    def _pods_once_grown(self, recorded: Recorded) -> list[Json]:
         """Return the ready pods once they are the old ones plus one; an empty result before."""
         deployment = changes.workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
-        now = serving(pods_of(self._target.api, deployment))
-        uids = {pod["metadata"]["uid"] for pod in now}
-        return now if uids > set(recorded.pods.values()) and len(now) == recorded.replicas + 1 else []
+        ready_pods = serving(pods_of(self._target.api, deployment))
+        uids = {pod["metadata"]["uid"] for pod in ready_pods}
+        has_grown = uids > set(recorded.pods.values()) and len(ready_pods) == recorded.replicas + 1
+        return ready_pods if has_grown else []
 
 
 def record(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[Victim]:
@@ -97,11 +105,11 @@ def record(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[V
     FaultError if it is incomplete: something else is changing it, and reverting would restore a wrong number.
     """
     deployment = changes.workload(api, "Deployment", namespace, name)
-    progress = workload(deployment)
+    readiness = workload(deployment)
     pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in serving(pods_of(api, deployment))}
-    if not progress.whole or len(pods) != progress.wanted:
-        raise FaultError(f"{name} has {len(pods)} of {progress.wanted} pods ready: another change is in progress")
-    recorded = asdict(Recorded(namespace, name, progress.wanted, pods))
+    if not readiness.whole or len(pods) != readiness.wanted:
+        raise FaultError(f"{name} has {len(pods)} of {readiness.wanted} pods ready: another change is in progress")
+    recorded = asdict(Recorded(namespace, name, readiness.wanted, pods))
     return [replace(victim, place={**victim.place, PLACE: recorded}) for victim in victims]
 
 
@@ -114,7 +122,7 @@ def pods_of(api: Api, deployment: Json) -> list[Json]:
     """Return the Deployment's pods, including terminating ones but not completed ones."""
     labels = deployment["spec"]["selector"]["matchLabels"].items()
     pods = api.pods(deployment["metadata"]["namespace"], ",".join(f"{key}={value}" for key, value in labels))
-    return [pod for pod in pods if pod["status"].get("phase") not in OVER]
+    return [pod for pod in pods if pod["status"].get("phase") not in COMPLETED]
 
 
 def serving(pods: list[Json]) -> list[Json]:
@@ -130,7 +138,8 @@ def ending(pod: Json) -> bool:
 def left(api: Api, recorded: Recorded) -> list[str]:
     """Return the differences from the record: desired number, ready pods, and pods that are still terminating."""
     deployment = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
-    wanted, pods = deployment["spec"].get("replicas", 1), pods_of(api, deployment)
+    wanted = deployment["spec"].get("replicas", 1)
+    pods = pods_of(api, deployment)
     lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if ending(pod)]
     if wanted != recorded.replicas:
         lines.append(f"{recorded.name} is set to {wanted} pods instead of {recorded.replicas}")
@@ -145,5 +154,6 @@ def scale(api: Api, namespace: str, name: str, replicas: int) -> None:
     Uses the subresource like `kubectl scale`: an upgrade resets such a number (cluster/values.py), but fails with a
     conflict if the number was written into the Deployment.
     """
-    path, body = f"{APPS}/namespaces/{namespace}/deployments/{name}/scale", {"spec": {"replicas": replicas}}
+    path = f"{APPS}/namespaces/{namespace}/deployments/{name}/scale"
+    body = {"spec": {"replicas": replicas}}
     api.ask(f"scale Deployment {namespace}/{name}", path, "PATCH", body, fieldManager=names.RUN_ACCOUNT)

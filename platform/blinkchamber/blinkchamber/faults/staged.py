@@ -3,6 +3,9 @@
 A stage, such as `detected` or `promoting`, shows as a line in a server's log. The reaction either ends the first fault
 or injects a second one; `Staging` says which. Electors are servers of another component that decide about the failover,
 such as Redis's Sentinels.
+
+`staging.then` is REVERT or the second fault's name, and `staging.whom` is its victim's role. Every fault is written
+to a journal before it is injected, and a guardian process undoes it if this process dies.
 """
 
 from __future__ import annotations
@@ -49,14 +52,15 @@ class Failover:
     """The logs from now on of a leader and of the servers that would replace it; use it as a context manager."""
 
     def __init__(self, target: LocalTarget, old: Instance) -> None:
-        self._target, self._old = target, old
-        names = {"old": re.escape(old.name), "set": old.ordinal + 1}
+        self._target = target
+        self._old = old
+        names = {"old": re.escape(old.name), "set": old.ordinal + 1}  # the placeholders in the patterns
         patterns = components.classes(target)[old.component].stages
         self._patterns = {
             stage: [re.compile(pattern.format(**names)) for pattern in lines] for stage, lines in patterns.items()
         }
-        self._matched: Counter[tuple[str, str]] = Counter()
-        self._unfinished: dict[str, bytes] = {}
+        self._matched: Counter[tuple[str, str]] = Counter()  # how many patterns of a stage a server has logged
+        self._unfinished: dict[str, bytes] = {}  # each server's last line, if it has no end yet
         self.seen: dict[str, Sighting] = {}
 
     def __enter__(self) -> Failover:
@@ -65,7 +69,7 @@ class Failover:
             self._logs = [(each, opened.enter_context(self._target.log_file(each).open("rb"))) for each in watched]
             self._opened = opened.pop_all()
         for _, log in self._logs:
-            log.seek(0, 2)
+            log.seek(0, os.SEEK_END)
         return self
 
     def __exit__(self, *_error: object) -> None:
@@ -96,8 +100,11 @@ class Failover:
     def _read(self, instance: Instance, line: str) -> None:
         """Count a line towards each stage. A stage is reached when one server has logged all its patterns in order."""
         for stage, patterns in self._patterns.items():
+            if stage in self.seen or not self._may_log(stage, instance):
+                continue
             key = stage, instance.name
-            if stage not in self.seen and self._may_log(stage, instance) and patterns[self._matched[key]].search(line):
+            next_pattern = patterns[self._matched[key]]
+            if next_pattern.search(line):
                 self._matched[key] += 1
                 if self._matched[key] == len(patterns):
                     self.seen[stage] = Sighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
@@ -106,36 +113,44 @@ class Failover:
         """Return whether a line of this server can mean this stage now: servers log similar lines when they start."""
         if stage in (DETECTED, PROMOTING):
             return instance != self._old
-        return PROMOTING in self.seen and (stage == REJOINING or instance == self.seen[PROMOTING].instance)
+        # All other stages follow the promotion. Any server may log the rejoining, but only the new leader the rest.
+        if PROMOTING not in self.seen:
+            return False
+        return stage == REJOINING or instance == self.seen[PROMOTING].instance
 
 
 def logged_at(line: str) -> int:
     """Return when a line that was just read was logged (`time.monotonic_ns()`); now, if it has no precise time."""
-    now, clock = time.monotonic_ns(), CLOCK.search(line)
-    age = (time.time() - float(clock[1])) % 60 if clock else 0.0
-    return now - int(age * 1e9) if age < OLDEST_S else now
+    now = time.monotonic_ns()
+    clock = CLOCK.search(line)
+    if not clock:
+        return now
+    logged_second = float(clock[1])
+    age_s = (time.time() - logged_second) % 60
+    return now - int(age_s * 1e9) if age_s < OLDEST_S else now
 
 
 def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
         first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
-        end = _ending(target, first, old) if staging.then == REVERT else None
+        end_first = _ending(target, first, old) if staging.then == REVERT else None
         with _realtime_priority():
-            if staging.stage == ELAPSED:
+            if staging.stage == ELAPSED:  # no stage in the logs, but a time after the first fault
                 sighting = Sighting(ELAPSED, old, "the fault", first.t0)
             else:
                 sighting = failover.until(staging.stage, WITHIN_S)
-            due = wait_until_due(sighting, staging)
-            if end:
-                end()
-                hit, done = old, time.monotonic_ns()
+            due_at = wait_until_due(sighting, staging)
+            if end_first:
+                end_first()
+                reacted_at = time.monotonic_ns()
+                victim = old
             else:
-                hit = second_victim(target, staging.whom, old, failover.seen)
-                second = carry_out(target, planned[hit.name], arm=lambda _armed_already: None)
-                done = second.proof.get("signalled", second.t0)
-    record(staging, sighting, hit, due, done)
-    if end:
+                victim = second_victim(target, staging.whom, old, failover.seen)
+                second = carry_out(target, planned[victim.name], arm=lambda _armed_already: None)
+                reacted_at = second.proof.get("signalled", second.t0)
+    record(staging, sighting, victim, due_at, reacted_at)
+    if end_first:  # the slow rest of the undo, and its entry in the journal
         driver.undo(target, journal.path(target, first.id))
     return first
 
@@ -149,6 +164,7 @@ def _ending(target: LocalTarget, effect: Effect, victim: Instance) -> Callable[[
 def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
     """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
     possible = [] if staging.then == REVERT else peers_of(target, old)
+    # The only peer will be the new leader, so the only followers that remain are the electors.
     if staging.whom == FOLLOWER and len(possible) == 1:
         possible = electors_of(target, old)
     if staging.then != REVERT and not possible:
@@ -156,7 +172,8 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
     entries: dict[str, journal.Entry] = {}
     try:
         for each in possible:
-            selector, victims = f"{each.component}/{staging.whom}", [snapshot(target, each)]
+            selector = f"{each.component}/{staging.whom}"
+            victims = [snapshot(target, each)]
             entries[each.name] = journal.plan(
                 target, staging.then, traits.at_a_stage(staging.then), selector, victims, ttl
             )
@@ -164,8 +181,10 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
         yield entries
     finally:
         for entry in entries.values():
-            with journal.exclusive(entry_file := journal.path(target, entry.id)):
-                if journal.load(entry_file).status == "planned" and not driver.traces(target, entry):
+            entry_file = journal.path(target, entry.id)
+            with journal.exclusive(entry_file):
+                was_not_injected = journal.load(entry_file).status == "planned" and not driver.traces(target, entry)
+                if was_not_injected:
                     journal.update(entry_file, status="reverted", why="it was not needed")
 
 
@@ -174,7 +193,7 @@ def _realtime_priority() -> Iterator[None]:
     """Run this thread and its children before the servers, if allowed: a failover keeps every core busy."""
     before = os.sched_getscheduler(0), os.sched_getparam(0)
     with contextlib.suppress(PermissionError):
-        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))  # the clients have 1
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))  # above the test clients, whose priority is 1
     try:
         yield
     finally:

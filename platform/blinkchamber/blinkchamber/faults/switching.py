@@ -13,7 +13,10 @@ from chaosblink.platforms.holding import holding
 
 
 def leader_of(component: str) -> str:
-    """Return the selector of a component's leader, or with `@2` of its second set's; PlatformError for others."""
+    """Return the selector of a leader: `vault/active` for `vault`, and `redis/master@2` for `redis@2`.
+
+    Redis has several sets, each a master with its replicas. PlatformError for a component without a leader.
+    """
     name, _, number = component.partition("@")
     server_class = components.KNOWN.get(name)
     if server_class is None or not server_class.leading:
@@ -26,11 +29,11 @@ def leader_of(component: str) -> str:
 
 def switch_over(target: Target, selector: str) -> tuple[str, str, float]:
     """Have a leader hand over; return the old and the new leader and the seconds between them."""
-    with holding(target):
+    with holding(target):  # keeps other runs away
         check_successor(target, selector)
         effect = inject(target, "switchover", selector)
         old = effect.victims[0]
         new = successor(target, selector, old.instance)
-        took = (time.monotonic_ns() - effect.t0) / 1e9
+        took = (time.monotonic_ns() - effect.t0) / 1e9  # t0 is when the leader was asked
         rollback(target)
     return old.instance, new, took

@@ -2,6 +2,9 @@
 
 Identity is the login service. Its pods log in to Vault with these tokens. t0 is the moment from which the outage is
 measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong.
 """
 
 from __future__ import annotations
@@ -40,27 +43,29 @@ class TokenRevoke(scale.Rescaling):
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return all identity pods with the state of their account and Deployment; FaultError for other victims."""
-        victims, api = super().victims(selector, seed), self._target.api
+        victims = super().victims(selector, seed)
+        api = self._target.api
         if workloads(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY)]:
             raise FaultError("token-revoke: only identity logs in to Vault with the token of its pods")
-        noted = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
-        if len(victims) != scale.recorded_of(noted).replicas:
+        with_deployment = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
+        if len(victims) != scale.recorded_of(with_deployment).replicas:
             raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
         service_account = account(api, NAMESPACE, chart_names.IDENTITY)
         if service_account is None:
             raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY}")
-        before = {"uid": service_account["metadata"]["uid"], "body": manifest_of(service_account)}
-        return [replace(victim, place={**victim.place, PLACE: before}) for victim in noted]
+        old_account = {"uid": service_account["metadata"]["uid"], "body": manifest_of(service_account)}
+        return [replace(victim, place={**victim.place, PLACE: old_account}) for victim in with_deployment]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
-        api, before = self._target.api, victims[0].place[PLACE]
+        api = self._target.api
+        before = victims[0].place[PLACE]
         tokens = {victim.instance: self._token(victim) for victim in victims}
         if refused_already := [name for name, token in tokens.items() if not admits(self._target, token)]:
             raise FaultError(
                 f"token-revoke: Vault already refuses {', '.join(refused_already)}: there is nothing to revoke"
             )
-        apply_account(api, NAMESPACE, before["body"], rehearse=True)
+        apply_account(api, NAMESPACE, before["body"], rehearse=True)  # delete it only if we can restore it
         asked = time.monotonic_ns()
         delete_account(api, NAMESPACE, chart_names.IDENTITY, before["uid"])
         answered = time.monotonic_ns()
@@ -81,27 +86,28 @@ class TokenRevoke(scale.Rescaling):
                 {"instance": one.instance, "uid": one.place["uid"], "admitted_before": True, "refused_after": True}
                 for one in victims
             ],
-            "bracket": bracket(asked, answered),
+            "bracket": bracket(asked, answered),  # the fault began between these times
             "account": {"revoked": before["uid"], "now": self._account_uid()},
         }
         return Effect("token-revoke", victims, asked, proof)
 
     def revert(self, effect: Effect) -> None:
         """Recreate the account if it is missing, and replace every pod that holds a revoked token."""
-        api, victims = self._target.api, effect.victims
+        api = self._target.api
+        victims = effect.victims
         before = victims[0].place[PLACE]
         if not self._account_uid():
             apply_account(api, NAMESPACE, before["body"])
-        if self._stale(victims):
+        if self._pods_with_revoked_token(victims):
             changes.restart(api, *workloads(victims)[0])
         until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         gone = [] if self._account_uid() else [f"the service account {NAMESPACE}/{chart_names.IDENTITY} is gone"]
-        stale = [f"{name} holds a revoked token" for name in self._stale(victims)]
+        stale = [f"{name} holds a revoked token" for name in self._pods_with_revoked_token(victims)]
         return gone + stale + super().residue(victims)
 
-    def _stale(self, victims: list[Victim]) -> list[str]:
+    def _pods_with_revoked_token(self, victims: list[Victim]) -> list[str]:
         """Return the names of pods whose token is bound to an account that is gone."""
         if self._account_uid() == victims[0].place[PLACE]["uid"]:
             return []
@@ -110,6 +116,7 @@ class TokenRevoke(scale.Rescaling):
         return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
+        """Return the UID of identity's service account as it is now; empty if there is none."""
         service_account = account(self._target.api, NAMESPACE, chart_names.IDENTITY)
         return str(service_account["metadata"]["uid"]) if service_account else ""
 
@@ -133,12 +140,12 @@ def admits(target: ReleaseTarget, token: str) -> bool:
 def account(api: Api, namespace: str, name: str) -> Json | None:
     """Return a service account; None if there is none with this name."""
     try:
-        return api.ask(f"get service account {namespace}/{name}", _account(namespace, name))
+        return api.ask(f"get service account {namespace}/{name}", _account_path(namespace, name))
     except Missing:
         return None
 
 
-def _account(namespace: str, name: str) -> str:
+def _account_path(namespace: str, name: str) -> str:
     return f"{CORE}/namespaces/{namespace}/serviceaccounts/{name}"
 
 
@@ -154,7 +161,7 @@ def manifest_of(account: Json) -> Json:
 def delete_account(api: Api, namespace: str, name: str, uid: str) -> None:
     """Delete exactly this account, which revokes all its tokens. Missing if it is gone."""
     body = {"preconditions": {"uid": uid}}
-    api.ask(f"delete service account {namespace}/{name}", _account(namespace, name), "DELETE", body)
+    api.ask(f"delete service account {namespace}/{name}", _account_path(namespace, name), "DELETE", body)
 
 
 def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) -> None:
@@ -166,4 +173,4 @@ def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) 
     name = body["metadata"]["name"]
     query = {"fieldManager": names.RUN_ACCOUNT, "force": "true"} | ({"dryRun": "All"} if rehearse else {})
     what = f"apply service account {namespace}/{name}"
-    api.ask(what, _account(namespace, name), "PATCH", body, APPLY, **query)
+    api.ask(what, _account_path(namespace, name), "PATCH", body, APPLY, **query)

@@ -2,6 +2,9 @@
 
 The run is in a pod, so it asks the node driver on the kind cluster's host to run Helm. t0 is the moment from which the
 outage is measured.
+
+The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
+wrong.
 """
 
 from __future__ import annotations
@@ -35,7 +38,8 @@ class Upgrade(PodFault):
 
     def __init__(self, target: ReleaseTarget, values: dict[str, str], ttl: float) -> None:
         super().__init__(target)
-        self._ttl, self._arguments = ttl, {"values": values}
+        self._ttl = ttl
+        self._arguments = {"values": values}
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the pods that the upgrade must replace or add to."""
@@ -45,13 +49,15 @@ class Upgrade(PodFault):
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Upgrade and return once it has had its effect and every pod of the release is ready."""
-        departures, before = Departures(self._target, victims), self._running(victims)
-        keep_contact(self._target.host())
+        departures = Departures(self._target, victims)  # notes when each pod begins to terminate
+        before = self._running(victims)
+        keep_contact(self._target.host())  # the driver undoes its faults if it no longer hears from us
         asked = time.monotonic_ns()
         (release,) = self._ask(UPGRADE, victims, departures).result["proof"]["victims"]
         details = {"release": release, **self._arguments}
         departures.poll()
-        if departures.staying() == victims and (added := sorted(self._running(victims) - before)):
+        all_stayed = departures.staying() == victims
+        if all_stayed and (added := sorted(self._running(victims) - before)):
             stayed = [{"instance": one.instance, "uid": one.place["uid"], "beside": added} for one in victims]
             proof = {"victims": stayed, "bracket": bracket(asked, time.monotonic_ns())}
             return Effect(UPGRADE, victims, asked, proof | details)

@@ -47,19 +47,22 @@ def lacks() -> str:
         return "an x86-64 processor"
     try:
         image, _ = _original()
-        _write(os.getpid(), {len(image) - 1: image[-1:]})
+        _write(os.getpid(), {len(image) - 1: image[-1:]})  # a trial: write our own last byte back
     except (OSError, AttributeError) as error:
         return f"a vDSO that a debugger may write to ({error})"
-    return "free space in the kernel's vDSO" if any(image[-SLOT * len(CODE) :]) else ""
+    slots = image[-SLOT * len(CODE) :]
+    return "free space in the kernel's vDSO" if any(slots) else ""
 
 
 def shift(pid: int, seconds: int) -> None:
     """Shift the clock of a process that is `patchable`, and of the children that it forks from now on."""
     image, entries = _original()
     for number, (name, code) in enumerate(CODE.items(), 1):
-        slot, entry = len(image) - SLOT * number, entries[name]
+        slot = len(image) - SLOT * number
+        entry = entries[name]
         replacement = bytes.fromhex(code.format(seconds=struct.pack("<i", seconds).hex()))
-        _write(pid, {slot: replacement, entry: JUMP.pack(0xE9, slot - entry - JUMP.size)})
+        jump = JUMP.pack(0xE9, slot - entry - JUMP.size)  # the distance counts from the jump's end
+        _write(pid, {slot: replacement, entry: jump})
 
 
 def restore(pid: int) -> None:
@@ -79,11 +82,13 @@ def shifted(pid: int) -> bool:
 
 def patchable(pid: int) -> bool:
     """Return whether every thread has stopped, and none is inside the bytes that a jump replaces."""
-    entries = [_mapping(pid).start + entry for entry in _original()[1].values()]
+    _, offsets = _original()
+    entries = [_mapping(pid).start + offset for offset in offsets.values()]
     for task in Path(f"/proc/{pid}/task").iterdir():
-        if (task / "stat").read_bytes().rpartition(b")")[2].split()[0] not in b"Tt":
+        state = (task / "stat").read_bytes().rpartition(b")")[2].split()[0]  # the field after the program's name
+        if state not in b"Tt":  # stopped by a signal, or by a tracer
             return False
-        counter = (task / "syscall").read_text().split()[-1]
+        counter = (task / "syscall").read_text().split()[-1]  # the program counter, or `running`
         if counter == "running" or any(entry < int(counter, 16) < entry + JUMP.size for entry in entries):
             return False
     return True
@@ -92,15 +97,19 @@ def patchable(pid: int) -> bool:
 @cache
 def _original() -> tuple[bytes, dict[str, int]]:
     """Return this process's vDSO and where each function begins; both are the same in every 64-bit process."""
-    library, start = ctypes.CDLL("linux-vdso.so.1"), _mapping(os.getpid()).start
+    library = ctypes.CDLL("linux-vdso.so.1")
+    start = _mapping(os.getpid()).start
     addresses = {name: ctypes.cast(library[f"__vdso_{name}"], ctypes.c_void_p).value or 0 for name in CODE}
     return _read(os.getpid()), {name: address - start for name, address in addresses.items()}
 
 
 def _mapping(pid: int) -> range:
+    """Return the addresses of a process's vDSO."""
     for line in Path(f"/proc/{pid}/maps").read_bytes().splitlines():
-        if line.split()[5:] == [b"[vdso]"]:
-            return range(*(int(address, 16) for address in line.split()[0].split(b"-")))
+        fields = line.split()
+        if fields[5:] == [b"[vdso]"]:
+            start, end = fields[0].split(b"-")
+            return range(int(start, 16), int(end, 16))
     raise ProcessLookupError(f"process {pid} has no vDSO")
 
 
@@ -113,6 +122,7 @@ def _read(pid: int) -> bytes:
 
 
 def _write(pid: int, changes: dict[int, bytes]) -> None:
+    """Write bytes at these offsets of a process's vDSO, in this order."""
     with Path(f"/proc/{pid}/mem").open("r+b", buffering=0) as memory:
         start = _mapping(pid).start
         for offset, code in changes.items():

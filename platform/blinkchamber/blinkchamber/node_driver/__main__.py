@@ -2,6 +2,8 @@
 
 The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
 nodes or to upgrade the Helm release. It uses the same server, certificate and guardian as the agents on the nodes.
+
+The agents are the pods that inject all other faults. The guardian undoes a fault when its time is up.
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ def main() -> int:
     context = sys.argv[1]
     try:
         nodes = open_nodes(cluster_of(context))
-        with alone(nodes.name), tempfile.TemporaryDirectory() as tls:
+        with alone(nodes.name), tempfile.TemporaryDirectory() as tls:  # `alone`: one driver for each cluster
             asyncio.run(_serve(nodes, of_context(context), Path(tls)))
     except filelock.Timeout:
         print(f"another run breaks nodes of {context} from this machine; wait for it to end", file=sys.stderr)
@@ -46,17 +48,21 @@ def main() -> int:
 
 
 async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
+    """Serve until the process that started this one has ended. `tls` is a folder for the agents' certificate."""
     for name, content in api.secret(names.NAMESPACE, names.AGENT_TLS).items():
         write_private(tls / name, content)
-    suite_nodes, _ = nodes_by_use(api)
+    suite_nodes, _ = nodes_by_use(api)  # the run itself is on these, so they are never victims
     admission = Admission(nodes, frozenset(suite_nodes))
 
-    def machine(asked: dict[str, object]) -> Machine:
+    def admit(asked: dict[str, object]) -> Machine:
+        """Return the node that a request names, if it may be a victim and the cluster still allows chaos."""
         guard(api)
         return admission.machine(asked)
 
-    guardian, stop = Guardian(nodes.state, lambda: nodes), asyncio.Event()
-    app = application(HostVerbs(nodes, machine, arm), guardian, RunsToken(api).holds)
+    guardian = Guardian(nodes.state, lambda: nodes)
+    is_authorised = RunsToken(api).holds
+    app = application(HostVerbs(nodes, admit, arm), guardian, is_authorised)
+    stop = asyncio.Event()
     parent_watch = asyncio.create_task(child_process.watch(stop))
     try:
         await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)

@@ -3,6 +3,8 @@
 The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
 nodes or to upgrade the Helm release. A node is a container, so the container engine kills or pauses it. t0 is the
 moment from which the outage is measured.
+
+`inject` returns proof of the fault's effect, `revert` undoes it, and `residue` lists what is still wrong.
 """
 
 from __future__ import annotations
@@ -64,8 +66,10 @@ class KillNode:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Kill the node and return once the engine also reports it as down."""
-        asked, (victim,) = time.monotonic_ns(), victims
-        proof = self._kill(victim, *instances_of(self._target, victims))
+        asked = time.monotonic_ns()
+        (victim,) = victims
+        (instance,) = instances_of(self._target, victims)
+        proof = self._kill(victim, instance)
         return Effect("kill", victims, proof["first_gone_at"], {"asked": asked, "victims": [proof]})
 
     def revert(self, effect: Effect) -> None:
@@ -76,7 +80,8 @@ class KillNode:
     def residue(self, victims: list[Victim]) -> list[str]:
         lines = []
         for instance in instances_of(self._target, victims):
-            container, before = self._target.container(instance), self._target.subject(instance)
+            container = self._target.container(instance)
+            before = self._target.subject(instance)  # the node as it was recorded before the fault
             if not container.runs:
                 lines.append(f"{instance.name} is down")
             elif container.address != before.address:
@@ -84,21 +89,24 @@ class KillNode:
         return lines
 
     def _kill(self, victim: Victim, instance: Instance) -> dict[str, Any]:
-        lasting = {pid: tick for pid, tick in victim.processes.items() if pid == victim.pid or _is_long_lived(pid)}
+        """Kill the node while watching its processes, and return when they ended."""
+        lasting = {
+            pid: started for pid, started in victim.processes.items() if pid == victim.pid or _is_long_lived(pid)
+        }
         with processes.held(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if victim.pid not in handles:
                 raise FaultError(f"kill: {victim.instance} ended before it was killed")
-            end = watcher.submit(processes.ends, handles, DEATH_S)
+            watching = watcher.submit(processes.ends, handles, DEATH_S)
             self._target.engine.kill(victim.instance)
-            gone = end.result()
-        if victim.pid not in gone:
+            ended_at = watching.result()
+        if victim.pid not in ended_at:
             raise FaultError(f"kill: the first process of {victim.instance} is still there")
         until(lambda: not self._target.container(instance).runs, STATE_S, f"{victim.instance} is down")
         return {
             **victim.life,
-            "first_gone_at": min(gone.values()),
-            "gone_at": gone[victim.pid],
-            "processes": len(gone),
+            "first_gone_at": min(ended_at.values()),
+            "gone_at": ended_at[victim.pid],
+            "processes": len(ended_at),
         }
 
 
@@ -120,7 +128,9 @@ class PauseNode:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Freeze the node and return once the engine confirms it."""
-        asked, (victim,), (instance,) = time.monotonic_ns(), victims, instances_of(self._target, victims)
+        asked = time.monotonic_ns()
+        (victim,) = victims
+        (instance,) = instances_of(self._target, victims)
         until(lambda: self._freeze(instance), FREEZES_S, f"{victim.instance} is frozen")
         proof = {**victim.life, "frozen_at": time.monotonic_ns()}
         return Effect("pause", victims, asked, {"asked": asked, "victims": [proof]})
@@ -168,7 +178,8 @@ class UpgradeRelease:
                 f"revision {victim.pid} of {victim.instance} is not the newest: another change is in progress"
             )
         asked = time.monotonic_ns()
-        self._release.upgrade(overridden({}, tuple(f"{key}={value}" for key, value in self._values.items())))
+        settings = tuple(f"{key}={value}" for key, value in self._values.items())
+        self._release.upgrade(overridden({}, settings))
         proof = {"instance": victim.instance, "before": victim.pid, "revision": self._release.revision()}
         return Effect(UPGRADE, victims, asked, {"victims": [proof]})
 
@@ -179,7 +190,8 @@ class UpgradeRelease:
 
     def residue(self, victims: list[Victim]) -> list[str]:
         (victim,) = victims
-        status, lines = self._release.helm_status(), []
+        status = self._release.helm_status()
+        lines = []
         if status != "deployed":
             lines.append(f"{victim.instance} is {status or 'not there'}")
         if self._release.chosen_values() != self._release.chosen_values(victim.pid):

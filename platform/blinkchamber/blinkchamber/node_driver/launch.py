@@ -47,7 +47,8 @@ def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
         return
     _check_port(address)
     log = state_of(engine.cluster) / "driver.log"
-    serving = ChildProcess("node driver", [sys.executable, "-P", "-m", "blinkchamber.node_driver", context], log)
+    command = [sys.executable, "-P", "-m", "blinkchamber.node_driver", context]
+    serving = ChildProcess("node driver", command, log)
     try:
         _until_ready(serving, address)
         yield address
@@ -63,7 +64,7 @@ def undo_left(context: str) -> list[str]:
     if not is_kind(context) or not (state_root() / state_name(cluster_of(context))).exists():
         return []
     try:
-        with alone(cluster_of(context)):
+        with alone(cluster_of(context)):  # the lock that a running driver holds
             return undo_all(open_nodes(cluster_of(context)))
     except filelock.Timeout:
         raise PlatformError(f"a run breaks nodes of {context} from this machine; end it first") from None
@@ -75,7 +76,7 @@ def _address(engine: Engine) -> str:
         raise PlatformError(f"pods cannot reach this machine with {variant}; use Docker Engine as a service of Linux")
     address = engine.gateway()
     try:
-        socket.create_server((address, 0)).close()
+        socket.create_server((address, 0)).close()  # possible only on an address of this machine
     except OSError:
         raise PlatformError(
             f"the nodes' gateway {address} is not this machine; run on {engine.program}'s host"
@@ -103,4 +104,4 @@ def _until_ready(serving: ChildProcess, address: str) -> None:
         until(lambda: serving.ended or listens(), READY_S, f"the node driver listens on {address}", every=0.2)
     except Timeout as timeout:
         raise PlatformError(f"{timeout}; see {serving.log}") from None
-    serving.check()
+    serving.check()  # raises if it has ended

@@ -1,8 +1,8 @@
 """The nodes of a kind cluster as targets of faults, controlled with their container engine's command line.
 
-The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
-nodes or to upgrade the Helm release. Each node is a container of Docker or Podman. `Nodes` presents them like servers,
-so that the engine's faults and journal work on them.
+The node driver, a process on a kind cluster's host, uses this to break whole nodes for a run. Each node is a
+container of Docker or Podman (`Engine`). `Nodes` presents them like servers, so that BlinkChaos's usual faults work
+on them. Its method `subject` returns a node as it was recorded before the fault.
 """
 
 from __future__ import annotations
@@ -58,7 +58,8 @@ class Engine:
     """The nodes of one kind cluster. PlatformError if the engine is missing or fails."""
 
     def __init__(self, cluster: str, program: str, environment: Mapping[str, str]) -> None:
-        self.cluster, self.program = cluster, program
+        self.cluster = cluster
+        self.program = program
         self._environment = {**os.environ, **environment}
 
     def nodes(self) -> list[Container]:
@@ -78,7 +79,9 @@ class Engine:
         if self.program != "docker":
             return ""
         info = self._run("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
-        return "Docker Desktop" if "Docker Desktop" in info else "rootless Docker" if "name=rootless" in info else ""
+        if "Docker Desktop" in info:
+            return "Docker Desktop"
+        return "rootless Docker" if "name=rootless" in info else ""
 
     def kill(self, name: str) -> None:
         """End every process of a node at once."""
@@ -121,7 +124,8 @@ class Engine:
 def of_cluster(cluster: str) -> Engine:
     """Return the engine that runs the nodes of a kind cluster; PlatformError if there is none here."""
     cache = kind_cache()
-    if (cache / "nodes" / cluster).is_dir():
+    has_own_podman = (cache / "nodes" / cluster).is_dir()  # our scripts have run Podman with a store in this cache
+    if has_own_podman:
         files = {"CONTAINERS_CONF": cache / "containers.conf", "CONTAINERS_STORAGE_CONF": cache / "storage.conf"}
         engines = [Engine(cluster, "podman", {name: str(file) for name, file in files.items()})]
     else:
@@ -139,7 +143,8 @@ def of_cluster(cluster: str) -> Engine:
 
 def _container(inspected: dict[str, Any]) -> Container:
     """Return a node from the output of `inspect`."""
-    labels, state = inspected["Config"]["Labels"], inspected["State"]
+    labels = inspected["Config"]["Labels"]
+    state = inspected["State"]
     networks: dict[str, dict[str, Any]] = inspected["NetworkSettings"]["Networks"]
     network = next(iter(networks), "")
     settings = networks.get(network, {})
@@ -186,7 +191,8 @@ class Nodes(Subjects[Machine]):
 
     def __init__(self, engine: Engine, state: Path, uplink: Partition) -> None:
         super().__init__(engine.cluster, state, Machine)
-        self.engine, self._uplink = engine, uplink
+        self.engine = engine
+        self._uplink = uplink
 
     def container(self, instance: Instance) -> Container:
         """Return a node's current state; PlatformError if the engine has none with that name and id."""
@@ -223,6 +229,7 @@ class Nodes(Subjects[Machine]):
             self._uplink.mend(node.pid)
 
     def dropped(self, instance: Instance) -> int | None:
+        """Return how many packets `isolate` has dropped; None if the node is down or not isolated."""
         node = self.container(instance)
         return self._uplink.dropped(node.pid) if node.runs else None
 

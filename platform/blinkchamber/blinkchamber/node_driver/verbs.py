@@ -2,6 +2,9 @@
 
 The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
 nodes or to upgrade the Helm release.
+
+The suite is BlinkChaos itself. `Verbs` is the base class of the agents, the pods that inject all other faults. It
+writes each fault to a journal, so that it can be undone.
 """
 
 from __future__ import annotations
@@ -22,7 +25,8 @@ class Admission:
 
     def __init__(self, nodes: Nodes, suite_nodes: frozenset[str]) -> None:
         """`suite_nodes` are the names of the nodes on which the suite runs."""
-        self._nodes, self._suite_nodes = nodes, suite_nodes
+        self._nodes = nodes
+        self._suite_nodes = suite_nodes
 
     def machine(self, asked: dict[str, Any]) -> Machine:
         """Return the node called `name` (with `uid`, if given), or the one with a `role`; FaultError otherwise."""
@@ -52,7 +56,7 @@ class HostVerbs(Verbs):
     def __init__(self, nodes: Nodes, *others: Any) -> None:
         super().__init__(nodes, *others)
         self._nodes = nodes
-        self.known["release"] = self.release
+        self.known["release"] = self.release  # `known` has the handler of each verb
         self.known[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
 
     def release(self, _: Body) -> Body:
@@ -67,9 +71,10 @@ class HostVerbs(Verbs):
     def inject(self, fault: str, body: Body) -> Body:
         """Inject a fault unless another node is already a victim, because no experiment hits more than one."""
         with self._lock:
-            entries = [journal.load(entry_file) for entry_file in journal.open_faults(self._nodes)]
-            victims = [victim for entry in entries for victim in entry.victims] + victims_of(body)
-            if len(named := {victim.instance for victim in victims}) != 1:
+            active = [journal.load(entry_file) for entry_file in journal.open_faults(self._nodes)]
+            victims = [victim for entry in active for victim in entry.victims] + victims_of(body)
+            named = {victim.instance for victim in victims}
+            if len(named) != 1:
                 raise FaultError(
                     f"only one node may be broken at a time, but this would break: {', '.join(sorted(named))}"
                 )
