@@ -2,6 +2,8 @@
 
 The cluster is created for the command and removed afterwards, or an existing one is borrowed. It gets a private
 kubeconfig, so the user's own is never changed.
+
+The suite is BlinkChaos itself, which runs in pods on a node of its own.
 """
 
 from __future__ import annotations
@@ -96,12 +98,12 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
     with _selected(cluster):
         try:
             progress(f"creating the cluster {name} with {counted(nodes, 'node')}")
-            wanted = (word for recipe in images.recipes.values() for word in ("--image", recipe))
-            script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *wanted)
+            image_options = [word for recipe in images.recipes.values() for word in ("--image", recipe)]
+            script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *image_options)
             _add_suite(cluster, images)
             yield cluster
         finally:
-            with undisturbed():
+            with undisturbed():  # ignores a second Ctrl-C
                 _remove_or_keep(cluster, keep, progress)
 
 
@@ -119,7 +121,9 @@ def existing(name: str, images: Images) -> Iterator[KindCluster]:
 def _add_suite(cluster: KindCluster, images: Images) -> None:
     """Load the images into the nodes, and reserve the control plane for the suite unless another node is."""
     cluster.suite_image = images.hand_over(cluster.name)
-    if not any(map(set_aside, cluster.api.ask("list nodes", f"{CORE}/nodes")["items"])):
+    nodes = cluster.api.ask("list nodes", f"{CORE}/nodes")["items"]
+    has_suite_node = any(map(set_aside, nodes))
+    if not has_suite_node:
         cluster.kubectl("label", "--overwrite", "node", f"{cluster.name}-control-plane", f"{names.SUITE_NODE}=true")
 
 
@@ -141,9 +145,11 @@ def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> Non
 
 @contextmanager
 def _selected(cluster: KindCluster) -> Iterator[None]:
-    """Point this process and its children at the cluster. The client library has read KUBECONFIG at its import."""
+    """Point this process and its children at the cluster during the block."""
     chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT: cluster.context, TARGET: "kubernetes"}
-    usual, kube_config.KUBE_CONFIG_DEFAULT_LOCATION = kube_config.KUBE_CONFIG_DEFAULT_LOCATION, str(cluster.kubeconfig)
+    # The client library has read KUBECONFIG at its import, so the variable alone would not reach it.
+    usual = kube_config.KUBE_CONFIG_DEFAULT_LOCATION
+    kube_config.KUBE_CONFIG_DEFAULT_LOCATION = str(cluster.kubeconfig)
     try:
         with exported(chosen):
             yield

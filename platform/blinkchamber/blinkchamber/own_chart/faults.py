@@ -3,6 +3,9 @@
 `check_choice` refuses impossible experiments before a cluster is created. Once the chart is installed and has a
 platform file, `allow` installs the agents, and `run` runs the experiments as `run --platform` does.
 `corrections` are the keys of the user's --platform file, which override what BlinkChaos guesses about the chart.
+
+A platform file describes the servers, with one entry for each product; `Parts` is its parsed form. The agents are
+the pods that inject faults.
 """
 
 from __future__ import annotations
@@ -40,13 +43,15 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
     products = {container.kind for container in plan.release.servers}
     if not products and not plan.may_have_more:
         raise PlatformError("the chart has no server that BlinkChaos knows: check its values, or add --platform FILE")
-    catalogue = file_choice.catalogue(Parts({}))
+    catalogue = file_choice.catalogue(Parts({}))  # the experiments that exist whatever a platform file says
     for name in options.experiments:
         if name in catalogue:
-            if (product := catalogue[name].component) not in (*products, SERVERS) and not plan.may_have_more:
+            product = catalogue[name].component
+            is_in_chart = product in products or product == SERVERS  # SERVERS: it applies to any server
+            if not is_in_chart and not plan.may_have_more:
                 raise PlatformError(f"{name} cannot be run, because the chart has no {product}")
         elif Path(name).is_file():
-            read_yaml(Path(name))  # its variables may need the platform file
+            read_yaml(Path(name))  # check only its syntax, because its variables may need the platform file
         elif not _names_servers(name, {*products, *corrections}, corrections):
             hint = did_you_mean(name, catalogue) or "; docs/reference/experiments.md lists them"
             raise PlatformError(f"there is no experiment {name!r} for a chart{hint}")
@@ -54,17 +59,21 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
 
 def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
     """Return whether a name may be that of an experiment which only the complete platform file defines."""
-    subject, fault = single_points.split_name(name)
+    subject, fault = single_points.split_name(name)  # such names are SUBJECT-FAULT
+    if not fault:
+        return False
     keys = [key for entry in corrections.values() if isinstance(entry, dict) for key in entry]
-    is_node = subject.endswith("-node") and subject.partition("-")[0] in products
-    return bool(fault and (is_node or subject in keys or subject.startswith(f"{single_points.ONE}-")))
+    is_node_of_product = subject.endswith("-node") and subject.partition("-")[0] in products
+    is_single_server = subject.startswith(f"{single_points.ONE}-")
+    return is_node_of_product or is_single_server or subject in keys
 
 
 def allow(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
     extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
     objects = described_rights.needed(cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights)
-    agent_placement.pod_spec(agent_placement.daemon_set(objects)).pop("affinity", None)
+    agents = agent_placement.daemon_set(objects)
+    agent_placement.pod_spec(agents).pop("affinity", None)
     described_rights.grant(cluster.api, objects)
 
 
@@ -81,7 +90,8 @@ def run(
 
     `amend` may add to the folders once they are downloaded. `repeat_with` has the options that repeat the installation.
     """
-    parts, folders = platform_file.read(file), list[Path]()
+    parts = platform_file.read(file)
+    folders: list[Path] = []
     resolved = resolver.choose(options, parts, progress)
     from_file.refuse_if_nothing_runs(Path("the file for --platform"), parts, resolved, "run")
 
@@ -105,6 +115,7 @@ def run(
             repeat_with,
             with_rules=False,
         )
-        if folders or code != BAD_INPUT:
+        stopped_at_first_check = code == BAD_INPUT and not folders
+        if not stopped_at_first_check:
             break
     return code, folders

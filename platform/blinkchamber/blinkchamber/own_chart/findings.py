@@ -2,6 +2,8 @@
 
 It applies the conformance rules to the installed servers. Later it adds their results, the chart's name and version,
 and the images that ran to the folder of the chaos run, so that there is one report.
+
+A `Readiness` holds the results of all rules from one reading of the servers.
 """
 
 from __future__ import annotations
@@ -54,13 +56,20 @@ class ReportAdditions:
     def add_to(self, folders: list[Path], images: Iterable[identity.RanImage]) -> None:
         """Amend and publish a run. The second run of `--confirm` repeats only faults, so it gets no rules."""
         ran_images = set(images)
-        for folder in (one for one in folders if (one / RUN).exists()):
-            if folder == folders[0] and self.readiness.results:
-                suite_results.store(folder, [verdict(one, self.command) for one in self.readiness.results])
-            elif folder == folders[0]:
-                suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
+        for folder in folders:
+            if not (folder / RUN).exists():
+                continue
+            if folder == folders[0]:
+                self._store_rules(folder)
             identity.record(folder, self.chart, ran_images)
             facts = text_files.read_json(folder / RUN)
             facts["warnings"] = [*facts.get("warnings", []), *self.warnings]
             text_files.write_text(folder / RUN, json.dumps(facts, indent=1) + "\n")
             publish(folder)
+
+    def _store_rules(self, folder: Path) -> None:
+        """Store a verdict for each rule. Without any, the run fails."""
+        if self.readiness.results:
+            suite_results.store(folder, [verdict(result, self.command) for result in self.readiness.results])
+        else:
+            suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")

@@ -2,6 +2,8 @@
 
 These are the suite's own image, those that the user names with --image, and those that a chart names
 `blinkchamber.test/NAME:local`, which are built here.
+
+The suite is BlinkChaos itself. The plan has the rendered chart (`release`) and the user's further manifests.
 """
 
 from __future__ import annotations
@@ -36,21 +38,22 @@ class Images:
     @classmethod
     def of(cls, plan: InstallPlan) -> Images:
         """Return what the plan needs; PlatformError if one of the user's images is missing or would not be used."""
-        prerequisites = Release([one for found in plan.manifests.values() for one in found])
-        containers = [
-            container
-            for one in (plan.release, prerequisites)
-            for pods in one.workloads
-            for container in pods.all_containers
-        ]
-        given = {full_name(name) for one in plan.request.images for name in _names_in(one)}
+        prerequisites = Release([one for objects in plan.manifests.values() for one in objects])
+        workloads = [*plan.release.workloads, *prerequisites.workloads]
+        containers = [container for workload in workloads for container in workload.all_containers]
+        users_images = {full_name(name) for argument in plan.request.images for name in _names_in(argument)}
         recipes = {"suite": "suite"}
         for container in containers:
-            name, policy = full_name(text_at(container.spec, "image")), text_at(container.spec, "imagePullPolicy")
-            if (built_here := _BUILT_HERE.fullmatch(name)) and name not in given:
-                file = plan.renderer.path / "images" / f"{built_here[1]}.Containerfile"
-                recipes[built_here[1]] = str(file) if file.is_file() else built_here[1]
-            if (built_here or name in given) and (policy == "Always" or (not policy and name.endswith(":latest"))):
+            name = full_name(text_at(container.spec, "image"))
+            built_here = _BUILT_HERE.fullmatch(name)
+            if built_here and name not in users_images:
+                # The chart may bring a Containerfile; otherwise it is one of BlinkChamber's images.
+                short_name = built_here[1]
+                file = plan.renderer.path / "images" / f"{short_name}.Containerfile"
+                recipes[short_name] = str(file) if file.is_file() else short_name
+            policy = text_at(container.spec, "imagePullPolicy")
+            always_pulls = policy == "Always" or (not policy and name.endswith(":latest"))
+            if always_pulls and (built_here or name in users_images):
                 step = "set its pull policy to IfNotPresent"
                 raise PlatformError(f"{container.workload} always pulls {name}, so the local image is not used: {step}")
         if named := [one for one in plan.request.images if not Path(one).is_file()]:
@@ -61,19 +64,21 @@ class Images:
         """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
         script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
         tags = dict(line.split("=") for line in (kind_cache() / "images.env").read_text().split())
+        # The script takes pairs: an image or an archive, and its name on the nodes. An archive has its own names.
         pairs = [(tags[name], f"blinkchamber.test/{name}:local") for name in self.recipes if name != "suite"]
-        pairs += [
-            (str(Path(one).absolute()), "") if Path(one).is_file() else (one, full_name(one)) for one in self.local
-        ]
+        for image in self.local:
+            is_archive = Path(image).is_file()
+            pairs.append((str(Path(image).absolute()), "") if is_archive else (image, full_name(image)))
         if pairs:
             script("the images cannot be loaded", _LOAD, "--name", cluster, *(word for pair in pairs for word in pair))
         return tags["suite"]
 
 
 def full_name(image: str) -> str:
-    """Return an image's name as the nodes store it."""
+    """Return an image's name as the nodes store it: `redis` becomes `docker.io/library/redis:latest`."""
     first, slash, _ = image.partition("/")
-    if not (slash and (re.search("[.:]", first) or first == "localhost")):
+    has_registry = slash and (re.search("[.:]", first) or first == "localhost")
+    if not has_registry:
         image = f"docker.io/{image}"
     if image.startswith("docker.io/") and image.count("/") == 1:
         image = image.replace("/", "/library/")

@@ -2,6 +2,9 @@
 
 The user's manifests and --before-install command come first. While Helm runs, `_advance` is called repeatedly: it
 unseals Vault, replaces pods that missed Vault's injector, and gives up if the installation is stuck (watching.py).
+
+An `Awaited` is something that is not ready yet. `watch.moved()` says that there has been progress, which restarts
+the time after which an installation counts as stuck. The suite is BlinkChaos itself.
 """
 
 from __future__ import annotations
@@ -44,6 +47,7 @@ _OPERATOR_ANSWERS_S = 120
 _NOT_YET = re.compile("no matches for kind|failed calling webhook|namespaces .* not found")
 """How kubectl fails if an object needs another one of the same manifests."""
 _INJECT, _INJECTED = "vault.hashicorp.com/agent-inject", "vault.hashicorp.com/agent-inject-status"
+"""A pod's annotations: that it wants Vault's agent, and that it has got one."""
 _INJECTS_AFTER_S = 15
 """Seconds from the readiness of Vault's injector until its webhook certainly has its certificate."""
 _NETWORKING = "/apis/networking.k8s.io/v1"
@@ -53,21 +57,25 @@ class Installation:
     """One chart in one cluster."""
 
     def __init__(self, kind: KindCluster, plan: InstallPlan, progress: Progress) -> None:
-        self.kind, self.plan, self._progress = kind, plan, progress
+        self.kind = kind
+        self.plan = plan
+        self._progress = progress
         self._namespaces = sorted({plan.namespace, *plan.release.namespaces})
-        self.watch = InstallationWatch(kind.api, None if kind.is_new else self._namespaces, progress)
+        watched = None if kind.is_new else self._namespaces  # in a cluster of our own, watch everything
+        self.watch = InstallationWatch(kind.api, watched, progress)
         self.notes: list[str] = []
         """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
         self.platform_file = ""
-        """The guesses, which are saved beside the logs."""
+        """The platform file with our guesses about the servers, which is saved beside the logs."""
         self._created_namespaces: list[str] = []
         self._vault_was_open = False
 
     def note(self, *sentences: str) -> None:
         """Print each new sentence, and keep it for the report."""
-        for sentence in (one for one in sentences if one not in self.notes):
-            self.notes.append(sentence)
-            self._progress(sentence)
+        for sentence in sentences:
+            if sentence not in self.notes:
+                self.notes.append(sentence)
+                self._progress(sentence)
 
     def install(self, set_up: SetUp | None = None) -> None:
         """Apply the prerequisites and install the chart. `set_up` unseals Vault meanwhile.
@@ -76,9 +84,10 @@ class Installation:
         """
         self._make_namespaces()
         self.kind.kubectl("config", "set-context", self.kind.context, f"--namespace={self.plan.namespace}")
-        for path, found in self.plan.manifests.items():
+        for path, objects in self.plan.manifests.items():
             self._apply(path)
-            if any(one.kind == DEFINITION or one.kind.endswith("WebhookConfiguration") for one in found):
+            is_operator = any(one.kind == DEFINITION or one.kind.endswith("WebhookConfiguration") for one in objects)
+            if is_operator:  # what comes next may need it, so wait for its pods
                 _until(lambda: self.watch.is_done(self.watch.snapshot()))
         if command := self.plan.request.before_install:
             self._run_user_command("--before-install", command, {})
@@ -87,9 +96,8 @@ class Installation:
         self.watch.moved()
         try:
             arguments = [f"--timeout={LONGEST_S}s", *self.plan.renderer.installation()]
-            self._helm(
-                "install", *arguments, meanwhile=lambda: self._advance(set_up, Awaited("Helm", WaitReason.STARTING))
-            )
+            helm_runs = Awaited("Helm", WaitReason.STARTING)
+            self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
         except helm.HelmError as error:
             troubles = [one for one in self.watch.snapshot().awaited() if one.why.is_trouble]
             raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
@@ -133,7 +141,10 @@ class Installation:
         helm.run(*words, *where, meanwhile=meanwhile, path=program())
 
     def _make_namespaces(self) -> None:
-        """Create them so that Helm adopts any that the chart makes itself. In a shared cluster, all must be new."""
+        """Create the namespaces, marked so that Helm adopts any that the chart has too.
+
+        In a cluster that we have only borrowed, none of them may exist yet.
+        """
         chart = self.plan.request.chart
         owner = {"meta.helm.sh/release-name": chart.release, "meta.helm.sh/release-namespace": chart.namespace}
         for name in self._namespaces:
@@ -147,6 +158,7 @@ class Installation:
                 self._created_namespaces.append(name)
 
     def _apply(self, path: Path) -> None:
+        """Apply a manifest, and retry for a while if it needs an operator or a namespace that is not there yet."""
         self._progress(f"applying {path}")
         deadline = time.monotonic() + _OPERATOR_ANSWERS_S
 
@@ -162,14 +174,19 @@ class Installation:
         _until(applied)
 
     def _run_user_command(self, option: str, command: str, variables: dict[str, str]) -> None:
-        """Run a command of the user. No variable may lead it to another cluster, or beside ours to another Vault."""
-        foreign = (*helm.REDIRECTING, "KUBERNETES_MASTER", *(("VAULT_", "BAO_") if variables else ()))
-        environment = {name: value for name, value in of_caller().items() if not name.startswith(foreign)}
+        """Run the user's command for an option, without inherited variables that would lead it to another cluster.
+
+        `variables` are those of our Vault, for --after-vault. Then the user's own variables for Vault are dropped
+        too.
+        """
+        dropped_prefixes: tuple[str, ...] = (*helm.REDIRECTING, "KUBERNETES_MASTER")
+        if variables:
+            dropped_prefixes += ("VAULT_", "BAO_")
+        environment = {name: value for name, value in of_caller().items() if not name.startswith(dropped_prefixes)}
         environment |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
+        path = with_tools(environment.get("PATH", ""))
         self._progress(f"running the command of {option}")
-        if code := run_to_end(
-            ["sh", "-c", command], environment | variables | {"PATH": with_tools(environment.get("PATH", ""))}
-        ):
+        if code := run_to_end(["sh", "-c", command], environment | variables | {"PATH": path}):
             raise PlatformError(f"the command of {option} ended with exit code {code}; its output is above")
         self.watch.moved()
 
@@ -178,13 +195,11 @@ class Installation:
         try:
             vault = list(self._open_vault(set_up)) if set_up else []
             seen = self.watch.snapshot()
-            return self.watch.is_done(
-                seen, [*also, *vault, *self._replace_uninjected(seen), *self._awaited_from_operators(seen)]
-            )
-        except Away as error:
-            return self.watch.is_done(
-                Snapshot([], [], [], []), [Awaited("the cluster", WaitReason.STARTING, str(error))]
-            )
+            others = [*also, *vault, *self._replace_uninjected(seen), *self._awaited_from_operators(seen)]
+            return self.watch.is_done(seen, others)
+        except Away as error:  # the API is unreachable for now
+            nothing = Snapshot(pods=[], workloads=[], jobs=[], warnings=[])
+            return self.watch.is_done(nothing, [Awaited("the cluster", WaitReason.STARTING, str(error))])
 
     def _open_vault(self, set_up: SetUp) -> Iterator[Awaited]:
         """Take the next step to unseal Vault, run --after-vault once it is open, and yield what is still awaited."""
@@ -215,6 +230,8 @@ class Installation:
     def _awaited_from_operators(self, seen: Snapshot) -> Iterator[Awaited]:
         """Yield the workloads for which an operator has not yet made all pods."""
         for workload in (one for one in self.plan.release.workloads if one.operated):
+            # `operated` is the custom resource from which an operator makes pods. They may lack that resource's own
+            # labels.
             labels = workload.labels.items() - texts_at(workload.operated, "metadata", "labels").items()
             existing = [pod for pod in seen.pods if labels <= texts_at(pod, "metadata", "labels").items()]
             if len(existing) < workload.replicas:
@@ -255,8 +272,10 @@ def _until(step: Callable[[], bool]) -> None:
         except Exception as error:
             return error
 
-    if isinstance(outcome := require(turn, LONGEST_S, "the installation is ready", every=1.5), Exception):
-        raise outcome
+    # `require` would retry after an exception, so `turn` returns it, which counts as true.
+    result = require(turn, LONGEST_S, "the installation is ready", every=1.5)
+    if isinstance(result, Exception):
+        raise result
 
 
 def _injector_ready_at(seen: Snapshot) -> float | None:

@@ -2,6 +2,10 @@
 
 `needed` imitates the scheduler on the rendered chart to find the number of nodes. `arrange` and `imitate_storage` then
 give the new cluster the node labels and storage classes that the chart asks for.
+
+A `Release` is the rendered chart. A `Workload` has a pod's `spec`, and `operated` is its custom resource if an
+operator makes its pods. `text_at`, `mapping_at` and the like read a path of keys, and return something empty if it
+is missing. The suite is BlinkChaos itself, which gets a node of its own.
 """
 
 from __future__ import annotations
@@ -67,23 +71,27 @@ def machine() -> Resources:
 def needed(release: Release, node: Resources) -> int:
     """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
     for workload in (one for one in release.workloads if one.replicas):
-        free, asked = node.less(_ON_WORKER), _requested(workload)
+        free = node.less(_ON_WORKER)
+        asked = _requested(workload)
         if not free.holds(asked):
             raise PlatformError(f"a pod of {workload} requests {asked}, but a node here has {free} free: {_SMALLER}")
     servers = sorted(_long_running(release), key=_requested, reverse=True)
     if sum(one.replicas for one in servers) > MOST * _PODS_OF_A_NODE:
         raise PlatformError(f"the chart has more than {MOST * _PODS_OF_A_NODE} pods: {_SMALLER}")
     for count in range(FEWEST, MOST + 1):
-        room = [node.less(_ON_CONTROL_PLANE), *[node.less(_ON_WORKER)] * (count - 1)]
-        if not (left := _first_unschedulable(servers, room)):
+        free_by_node = [node.less(_ON_CONTROL_PLANE)] + [node.less(_ON_WORKER)] * (count - 1)
+        unschedulable = _first_unschedulable(servers, free_by_node)
+        if not unschedulable:
             return count
-    raise PlatformError(f"the pods of {left} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
+    raise PlatformError(f"the pods of {unschedulable} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
 
 
 def overbooked(release: Release, available: Resources) -> Iterator[str]:
     """Yield a sentence if the pods together request more than the machine has."""
-    every = [(_requested(workload), workload.replicas) for workload in _long_running(release)]
-    total = Resources(sum(one.cores * count for one, count in every), sum(one.gib * count for one, count in every))
+    requests = [(_requested(workload), workload.replicas) for workload in _long_running(release)]
+    cores = sum(request.cores * replicas for request, replicas in requests)
+    gib = sum(request.gib * replicas for request, replicas in requests)
+    total = Resources(cores, gib)
     if not available.holds(total):
         yield f"The chart's pods request {total}, but kind's nodes share {available}, so times may be longer."
 
@@ -103,11 +111,11 @@ def _requested(workload: Workload) -> Resources:
             raise PlatformError(f"{workload} requests {written[:20]!r} of {key}, which is no quantity") from None
 
     def total(key: str) -> float:
-        own = sum(amount(mapping_at(container.spec, "resources"), key) for container in workload.containers)
-        own += amount(mapping_at(workload.operated, "spec", "resources"), key)
-        return max(
-            [own, *(amount(mapping_at(container.spec, "resources"), key) for container in workload.init_containers)]
-        )
+        running = sum(amount(mapping_at(container.spec, "resources"), key) for container in workload.containers)
+        running += amount(mapping_at(workload.operated, "spec", "resources"), key)
+        # Init containers run one at a time, before the others.
+        initial = [amount(mapping_at(container.spec, "resources"), key) for container in workload.init_containers]
+        return max([running, *initial])
 
     return Resources(total("cpu"), total("memory") / 2**30)
 
@@ -129,13 +137,13 @@ def _first_unschedulable(servers: list[Workload], free: list[Resources]) -> Work
 
 def _admits(neighbours: list[Workload], workload: Workload) -> bool:
     """Return whether spread constraints and anti-affinity allow one more pod on a node with these pods."""
-    # The suite's node stays empty, and a spread over hosts counts it.
-    spreads = [
-        one for one in mappings_at(workload.spec, "topologySpreadConstraints") if text_at(one, "topologyKey") == _HOST
-    ]
-    for spread in (one for one in spreads if text_at(one, "whenUnsatisfiable") != "ScheduleAnyway"):
-        if sum(_selects(workload, spread, other) for other in neighbours) >= int_at(spread, "maxSkew", default=1):
-            return False
+    for spread in mappings_at(workload.spec, "topologySpreadConstraints"):
+        is_binding = text_at(spread, "whenUnsatisfiable") != "ScheduleAnyway"
+        if text_at(spread, "topologyKey") == _HOST and is_binding:
+            # The suite's node counts as a host without such pods, so the skew is simply their number on this node.
+            skew = sum(_selects(workload, spread, other) for other in neighbours)
+            if skew >= int_at(spread, "maxSkew", default=1):
+                return False
     return not any(_avoids(workload, other) or _avoids(other, workload) for other in set(neighbours))
 
 
@@ -150,30 +158,43 @@ def _avoids(workload: Workload, other: Workload) -> bool:
 
 def _selects(workload: Workload, term: dict[str, Any], other: Workload) -> bool:
     """Return whether an affinity term or spread constraint of a workload matches the pods of `other`."""
-    is_near = other.namespace in (list_at(term, "namespaces") or [workload.namespace])
-    return is_near and term.get("labelSelector") is not None and other.may_match(mapping_at(term, "labelSelector"))
+    is_in_namespace = other.namespace in (list_at(term, "namespaces") or [workload.namespace])
+    return (
+        is_in_namespace and term.get("labelSelector") is not None and other.may_match(mapping_at(term, "labelSelector"))
+    )
 
 
 def labels(release: Release, count: int) -> list[dict[str, str]]:
-    """Return the labels of each node: those that pods select, and a zone of its own for each key of a topology."""
+    """Return the labels for each of `count` nodes, so that the chart's pods can be scheduled.
+
+    The values that pods select are dealt out to the nodes in turn. A key without values, such as the zone over which
+    pods are spread, gets another value on each node.
+    """
     wanted: dict[str, list[str]] = {}
     for workload in release.workloads:
-        for key, value in texts_at(workload.spec, "nodeSelector").items():
-            wanted.setdefault(key, []).append(value)
-        for term in mappings_at(workload.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
-            for one in (
-                one for one in mappings_at(term, "matchExpressions") if text_at(one, "operator") in ("In", "Exists")
-            ):
-                wanted.setdefault(text_at(one, "key"), []).extend(map(as_text, list_at(one, "values")))
-        apart = mappings_at(workload.spec, "affinity", "podAntiAffinity", REQUIRED)
-        for one in (*apart, *mappings_at(workload.spec, "topologySpreadConstraints")):
-            wanted.setdefault(text_at(one, "topologyKey"), [])
+        for key, values in _wanted_labels(workload):
+            wanted.setdefault(key, []).extend(values)
+    one_per_node = [f"kind-{node + 1}" for node in range(count)]
     choices = {
-        key: list(dict.fromkeys(values)) or [f"kind-{node + 1}" for node in range(count)]
+        key: list(dict.fromkeys(values)) or one_per_node
         for key, values in wanted.items()
         if key not in ("", names.SUITE_NODE, *_SET_BY_KUBELET)
     }
     return [{key: values[node % len(values)] for key, values in choices.items()} for node in range(count)]
+
+
+def _wanted_labels(workload: Workload) -> Iterator[tuple[str, list[str]]]:
+    """Yield each node label that a workload needs, with the values that it accepts; none if any value will do."""
+    for key, value in texts_at(workload.spec, "nodeSelector").items():
+        yield key, [value]
+    terms = mappings_at(workload.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
+    for term in terms[:1]:  # the terms are alternatives, so it is enough to satisfy the first
+        for expression in mappings_at(term, "matchExpressions"):
+            if text_at(expression, "operator") in ("In", "Exists"):
+                yield text_at(expression, "key"), [as_text(value) for value in list_at(expression, "values")]
+    anti_affinities = mappings_at(workload.spec, "affinity", "podAntiAffinity", REQUIRED)
+    for rule in (*anti_affinities, *mappings_at(workload.spec, "topologySpreadConstraints")):
+        yield text_at(rule, "topologyKey"), []
 
 
 def storage_classes(release: Release) -> list[str]:

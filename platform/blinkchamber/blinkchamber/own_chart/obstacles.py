@@ -2,6 +2,8 @@
 
 A `Snapshot` holds the objects as the Kubernetes API returns them, and derives one `Awaited` for each pod, workload or
 Job that is not ready. A trouble is a reason that may never go away by itself; watching.py decides when to give up.
+
+`text_at`, `mapping_at` and the like read a path of keys, and return something empty if it is missing.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from chaosblink.platforms.kubernetes.listing import ready
 
 _NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 _NEVER_PULLED = re.compile("(?i)not found|denied|unauthorized|no such host|ErrImageNeverPull|InvalidImageName")
+"""Errors of a pull that no retry can cure."""
 _CRASH_LOOP_RESTARTS = 2
 """The number of restarts from which a container that is not ready counts as crashing."""
 
@@ -75,7 +78,11 @@ class Snapshot:
         return sorted(awaited, key=lambda one: one.why.value)
 
     def milestones(self) -> set[str]:
-        """Return what has been reached. A restart, or a Job's next attempt, reaches nothing new."""
+        """Return a text for each step that an object has reached. A new text means progress.
+
+        The steps are a Job's start and end, a pod's conditions, and each pulled image. A restart, or a Job's next
+        attempt, adds none.
+        """
         reached = {
             f"{_name(job)} {bool(_condition(job, 'Complete'))}" for job in self.jobs if _owner_kind(job) != "CronJob"
         }
@@ -83,22 +90,13 @@ class Snapshot:
             reached |= {
                 f"{_name(pod)} {one['type']}" for one in mappings_at(pod, "status", "conditions") if _is_true(one)
             }
-            reached |= {
-                f"{_name(pod)} {container['name']}"
-                for container in _container_statuses(pod)
-                if container.get("imageID")
-            }
+            pulled = [container for container in _container_statuses(pod) if container.get("imageID")]
+            reached |= {f"{_name(pod)} {container['name']}" for container in pulled}
         return reached
 
     def _server_pods(self) -> list[Json]:
         """Return the pods that should become ready: not those of Jobs, nor those that have ended or are ending."""
-        return [
-            pod
-            for pod in self.pods
-            if _owner_kind(pod) != "Job"
-            and "deletionTimestamp" not in pod["metadata"]
-            and text_at(pod, "status", "phase") not in (("Succeeded", "Failed") if _owner_kind(pod) else ("Succeeded",))
-        ]
+        return [pod for pod in self.pods if _should_become_ready(pod)]
 
     def _warning(self, reason: str, about: Json) -> str:
         """Return the message of the latest warning about an object with this reason; empty without one."""
@@ -110,7 +108,8 @@ class Snapshot:
 
     def _of_pod(self, pod: Json) -> Awaited | None:
         """Return why a pod is not ready; None if it is."""
-        name, containers = _name(pod), _container_statuses(pod)
+        name = _name(pod)
+        containers = _container_statuses(pod)
         if ready(pod):
             return None
         for container in containers:
@@ -132,98 +131,104 @@ class Snapshot:
     def _of_workloads(self) -> Iterator[Awaited]:
         for workload in self.workloads:
             status = mapping_at(workload, "status")
+            # A DaemonSet has other names for these numbers than the other workloads, and missing ones count as 0.
             wanted = int_at(status, "desiredNumberScheduled", default=int_at(workload, "spec", "replicas", default=1))
             ready_pods = int_at(status, "readyReplicas") + int_at(status, "numberReady")
             existing_pods = int_at(status, "replicas") + int_at(status, "currentNumberScheduled")
             if ready_pods >= wanted:
                 continue
-            refused = text_at(_condition(workload, "ReplicaFailure"), "message") or self._warning(
-                "FailedCreate", workload
-            )
+            name = _name(workload)
+            failure = text_at(_condition(workload, "ReplicaFailure"), "message")
+            refused = failure or self._warning("FailedCreate", workload)
+            is_explained_by_pod = any(_name(pod).startswith(name) and not ready(pod) for pod in self.pods)
             if refused and not existing_pods:
-                yield Awaited(_name(workload), WaitReason.REFUSED, f"it gets no pod: {refused}")
-            elif existing_pods < wanted or not any(
-                _name(pod).startswith(_name(workload)) and not ready(pod) for pod in self.pods
-            ):
-                yield Awaited(_name(workload), WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
+                yield Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
+            elif existing_pods < wanted or not is_explained_by_pod:
+                yield Awaited(name, WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
 
     def _of_jobs(self) -> Iterator[Awaited]:
         for job in self.jobs:
             if _owner_kind(job) == "CronJob" or _condition(job, "Complete") or job["spec"].get("suspend"):
                 continue
-            name, uid = f"Job {_name(job)}", job["metadata"]["uid"]
-            its_pods = [
-                pod
-                for pod in self.pods
-                if uid in (one["uid"] for one in mappings_at(pod, "metadata", "ownerReferences"))
-            ]
-            its_pods.sort(key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True)
-            troubles = [one for one in map(self._of_pod, its_pods) if one and one.why.is_trouble]
-            if failed := _condition(job, "Failed"):
-                log = troubles[0].container if troubles else None
-                yield Awaited(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
-            elif troubles:
-                why = WaitReason.JOB_RETRIES if troubles[0].why is WaitReason.CRASHES else troubles[0].why
-                yield Awaited(name, why, troubles[0].detail, troubles[0].container)
-            elif not its_pods and (refused := self._warning("FailedCreate", job)):
-                yield Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
-            else:
-                running = [
-                    _log_source(pod, container)
-                    for pod in its_pods
-                    for container in _container_statuses(pod)
-                    if "running" in container["state"]
-                ]
-                yield Awaited(
-                    name,
-                    WaitReason.WORKING if running else WaitReason.PULLING,
-                    "it has not ended",
-                    next(iter(running), None),
-                )
+            yield self._of_job(job)
+
+    def _of_job(self, job: Json) -> Awaited:
+        """Return why a Job has not completed, from the newest of its pods that has a trouble."""
+        name = f"Job {_name(job)}"
+        its_pods = [pod for pod in self.pods if _is_owned_by(pod, job)]
+        its_pods.sort(key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True)
+        troubles = [one for one in map(self._of_pod, its_pods) if one and one.why.is_trouble]
+        if failed := _condition(job, "Failed"):
+            log = troubles[0].container if troubles else None
+            return Awaited(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
+        if troubles:
+            newest = troubles[0]
+            why = WaitReason.JOB_RETRIES if newest.why is WaitReason.CRASHES else newest.why
+            return Awaited(name, why, newest.detail, newest.container)
+        if not its_pods and (refused := self._warning("FailedCreate", job)):
+            return Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
+        for pod in its_pods:
+            for container in _container_statuses(pod):
+                if "running" in container["state"]:
+                    return Awaited(name, WaitReason.WORKING, "it has not ended", _log_source(pod, container))
+        return Awaited(name, WaitReason.PULLING, "it has not ended")
+
+
+def _should_become_ready(pod: Json) -> bool:
+    owner = _owner_kind(pod)
+    if owner == "Job" or "deletionTimestamp" in pod["metadata"]:
+        return False
+    phase = text_at(pod, "status", "phase")
+    is_replaced = phase == "Failed" and owner  # a failed pod without an owner stays, and is a trouble
+    return phase != "Succeeded" and not is_replaced
+
+
+def _is_owned_by(pod: Json, owner: Json) -> bool:
+    return any(each["uid"] == owner["metadata"]["uid"] for each in mappings_at(pod, "metadata", "ownerReferences"))
 
 
 def _of_unscheduled(pod: Json) -> Awaited:
     messages = [
         text_at(one, "message") for one in mappings_at(pod, "status", "conditions") if one["type"] == "PodScheduled"
     ]
-    why = "".join(messages).partition(" preemption:")[0]
-    return (
-        Awaited(_name(pod), WaitReason.NO_NODE, f"no node takes it: {why}")
-        if why
-        else Awaited(_name(pod), WaitReason.STARTING)
-    )
+    why = "".join(messages).partition(" preemption:")[0]  # the rest is about evicting other pods
+    if not why:
+        return Awaited(_name(pod), WaitReason.STARTING)
+    return Awaited(_name(pod), WaitReason.NO_NODE, f"no node takes it: {why}")
 
 
 def _of_container(pod: Json, container: Json) -> Awaited | None:
     """Return the trouble of a container, if it has any."""
-    name, waiting, terminated = (
-        _name(pod),
-        mapping_at(container, "state", "waiting"),
-        mapping_at(container, "state", "terminated"),
-    )
-    reason, message = text_at(waiting, "reason"), text_at(waiting, "message")
+    name = _name(pod)
+    reason = text_at(container, "state", "waiting", "reason")
+    message = text_at(container, "state", "waiting", "message")
     if reason in _NO_IMAGE:
         why = WaitReason.NO_IMAGE if _NEVER_PULLED.search(f"{reason} {message}") else WaitReason.PULL_FAILS
         return Awaited(name, why, f"the image {container['image']} cannot be pulled: {message}")
     if reason in ("CreateContainerConfigError", "CreateContainerError"):
         return Awaited(name, WaitReason.LACKS, message)
-    ended = terminated or mapping_at(container, "lastState", "terminated")
-    is_final = text_at(pod, "status", "phase") == "Failed" and terminated.get("exitCode")
-    if container["ready"] or not ended or not (is_final or container["restartCount"] >= _CRASH_LOOP_RESTARTS):
+    return _of_crash(pod, container)
+
+
+def _of_crash(pod: Json, container: Json) -> Awaited | None:
+    """Return the trouble of a container that crashes again and again, or has failed for good; else None."""
+    terminated = mapping_at(container, "state", "terminated")
+    last_end = terminated or mapping_at(container, "lastState", "terminated")
+    if container["ready"] or not last_end:
         return None
-    cause = "is out of memory" if ended.get("reason") == "OOMKilled" else f"ends with exit code {ended['exitCode']}"
-    start_error = text_at(ended, "message") if ended.get("reason") == "StartError" else ""
+    is_final = text_at(pod, "status", "phase") == "Failed" and terminated.get("exitCode")
+    if not is_final and container["restartCount"] < _CRASH_LOOP_RESTARTS:
+        return None
+    if last_end.get("reason") == "OOMKilled":
+        detail = f"{container['name']} is out of memory"
+    else:
+        detail = f"{container['name']} ends with exit code {last_end['exitCode']}"
+    if last_end.get("reason") == "StartError" and (start_error := text_at(last_end, "message")):
+        detail += f": {start_error}"
     why = WaitReason.FAILED if is_final and not _owner_kind(pod) else WaitReason.CRASHES
     started = container["restartCount"] + 1
-    failed = started - ("running" in container["state"])
-    return Awaited(
-        name,
-        why,
-        f"{container['name']} {cause}{start_error and f': {start_error}'}",
-        _log_source(pod, container),
-        started,
-        failed,
-    )
+    failed = started - 1 if "running" in container["state"] else started
+    return Awaited(_name(pod), why, detail, _log_source(pod, container), started=started, failed=failed)
 
 
 def _name(one: Json) -> str:
@@ -248,6 +253,5 @@ def _is_true(condition: Json) -> bool:
 
 def _condition(one: Json, kind: str) -> Json:
     """Return an object's condition of this type if it is true; otherwise an empty one."""
-    return next(
-        (found for found in mappings_at(one, "status", "conditions") if found["type"] == kind and _is_true(found)), {}
-    )
+    conditions = mappings_at(one, "status", "conditions")
+    return next((each for each in conditions if each["type"] == kind and _is_true(each)), {})

@@ -2,6 +2,9 @@
 
 `planned` applies the conformance rules for charts to the rendered objects, and turns the user's request into a plan.
 No cluster exists yet, so a mistake costs only seconds.
+
+A `Release` is the rendered chart, and a reading is the result of the rules on it. An obstacle is a broken rule that
+would keep the chart from starting. `corrections` are the keys of the user's --platform file.
 """
 
 from __future__ import annotations
@@ -32,10 +35,11 @@ from chaosblink.system.locations import RUNS
 Progress = Callable[[str], None]
 DEFINITION = "CustomResourceDefinition"
 _A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
-"""The rules that miss an object or a server, which one of the user's commands may add."""
+"""The rules that report a missing object or server, which the user's --before-install or --after-vault may add."""
 _OLDEST_ZITADEL = (4, 6)
 """The first release with the API `project.v2`, through which we create the test users' application."""
 _ZITADEL_RELEASE = re.compile(r"(?:^|/)zitadel:v?(([2-4])\.(\d+)\.\d+)")
+"""Finds the version in an image's name, such as `zitadel:v4.6.2`: all of it, the major and the minor number."""
 
 
 @dataclass(frozen=True)
@@ -80,22 +84,23 @@ def planned(request: InstallRequest, off: dict[str, str], progress: Progress) ->
     """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
     _check_namespace_and_folder(request.chart)
     manifests = {path.absolute(): _manifests(path) for path in request.manifests}
-    prerequisites = [one for found in manifests.values() for one in found]
-    with reading.opened(request.chart, off, beside=prerequisites) as (read, renderer, release):
-        _refuse_obstacles(read, request)
+    prerequisites = [one for manifest_objects in manifests.values() for one in manifest_objects]
+    with reading.opened(request.chart, off, beside=prerequisites) as (checked, renderer, release):
+        _refuse_obstacles(checked, request)
         assert release
+        # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
             with_crds = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
             refuse(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
-        findings = {one.rule: one for one in read.results if isinstance(one, ChartResult) and one.status == FAIL}
-        servers = ", ".join(read.servers) or "no known server"
-        progress(f"read the chart {read.name}: {len(release.objects)} objects, with {servers}")
+        findings = {one.rule: one for one in checked.results if isinstance(one, ChartResult) and one.status == FAIL}
+        servers = ", ".join(checked.servers) or "no known server"
+        progress(f"read the chart {checked.name}: {len(release.objects)} objects, with {servers}")
         for finding in findings.values():
             progress(f"warning: {finding.warning}")
-        if read.expected and not (manifests or request.has_command):
-            progress(f"expected from outside the chart: {'; '.join(read.expected)}")
+        if checked.expected and not (manifests or request.has_command):
+            progress(f"expected from outside the chart: {'; '.join(checked.expected)}")
         yield InstallPlan(request, renderer, release, manifests, findings)
 
 
@@ -105,16 +110,17 @@ def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
     Only a tag of ZITADEL's releases counts: any other may be that of the user's own build.
     """
     entry = corrections.get("identity", {})
-    if entry is None or entry.get("secret", ACCOUNT) != ACCOUNT:
+    is_left_out = entry is None
+    if is_left_out or entry.get("secret", ACCOUNT) != ACCOUNT:
         return
-    releases = plan.release, Release([one for found in plan.manifests.values() for one in found])
-    if any(secret.name == ACCOUNT for one in releases for secret in one.every(SECRET)):
+    prerequisites = Release([one for manifest_objects in plan.manifests.values() for one in manifest_objects])
+    releases = plan.release, prerequisites
+    supplies_account = any(secret.name == ACCOUNT for release in releases for secret in release.every(SECRET))
+    if supplies_account:
         return
-    for container in (
-        container for one in releases for container in one.of_kind("identity") if container.workload.replicas
-    ):
+    for container in (container for release in releases for container in release.of_kind("identity")):
         tag = _ZITADEL_RELEASE.search(text_at(container.spec, "image"))
-        if tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
+        if container.workload.replicas and tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
             raise PlatformError(
                 f"{container} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
                 "or in a file for --platform name your own account in `identity.secret`, or write `identity: null`"
@@ -126,9 +132,10 @@ def _check_namespace_and_folder(chart: Chart) -> None:
         raise PlatformError(f"--namespace {chart.namespace!r}: it takes up to 63 lower-case letters, digits and dashes")
     if chart.namespace == names.NAMESPACE or chart.namespace.startswith("kube-"):
         raise PlatformError(f"the namespace {chart.namespace} is taken: name another with --namespace")
-    folder, ignored = Path(chart.source), Path(chart.source, ".helmignore")
-    is_inside = folder.is_dir() and RUNS.resolve().is_relative_to(folder.resolve())
-    if is_inside and not (ignored.is_file() and b"reports" in ignored.read_bytes()):
+    folder = Path(chart.source)
+    ignored = folder / ".helmignore"
+    reports_are_in_chart = folder.is_dir() and RUNS.resolve().is_relative_to(folder.resolve())
+    if reports_are_in_chart and not (ignored.is_file() and b"reports" in ignored.read_bytes()):
         raise PlatformError(f"Helm would install the reports as part of the chart: add the line reports/ to {ignored}")
 
 
@@ -140,11 +147,11 @@ def _manifests(path: Path) -> list[Object]:
     return objects.read(str(path.absolute()))
 
 
-def _refuse_obstacles(read: ChartReading, request: InstallRequest) -> None:
-    certain = [one for one in read.obstacles if not (request.has_command and one.rule in _A_COMMAND_MAY_CURE)]
+def _refuse_obstacles(checked: ChartReading, request: InstallRequest) -> None:
+    certain = [one for one in checked.obstacles if not (request.has_command and one.rule in _A_COMMAND_MAY_CURE)]
     if not certain:
         return
-    click.echo(read.text(), err=True)
+    click.echo(checked.text(), err=True)
     may_be_supplied = any(one.rule in _A_COMMAND_MAY_CURE for one in certain)
     supply = ", or supply what is missing with --manifest or --before-install" if may_be_supplied else ""
     raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply}")
@@ -153,8 +160,10 @@ def _refuse_obstacles(read: ChartReading, request: InstallRequest) -> None:
 def _unknown_kinds(release: ChartRelease, others: list[Object]) -> Iterator[str]:
     """Yield a line for each group of objects that Kubernetes does not have, and that nothing defines."""
     defined = {text_at(one.spec, "group") for one in (*release.objects, *others) if one.kind == DEFINITION}
-    for group, one in {one.group: one for one in release.objects}.items():
-        if "." in group and not group.endswith(".k8s.io") and group not in defined:
+    example_by_group = {one.group: one for one in release.objects}
+    for group, one in example_by_group.items():
+        is_built_in = "." not in group or group.endswith(".k8s.io")
+        if not is_built_in and group not in defined:
             yield (
                 f"the chart's {one} needs the operator of {group}: "
                 "install it with --manifest or --before-install, or turn that part off"

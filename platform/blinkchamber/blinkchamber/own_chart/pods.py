@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import socket
 import ssl
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 
@@ -44,12 +44,13 @@ class PodClient:
 
 @contextmanager
 def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[PodClient]:
-    """Yield the way to a server, whose certificate may be for `host`.
+    """Yield a client of a server. With TLS, it asks for the name `host` if the certificate has it.
 
-    OSError while it does not listen; PlatformError if its CA is not found.
+    OSError while the server does not listen; PlatformError if its CA is not found.
     """
     with closing(Tunnel(api, server, server.instance.port, ANSWERS_WITHIN_S)) as tunnel:
-        ca, context = "", ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        ca = ""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         if certificate := _certificate(tunnel.port):
             host = _name_in(certificate, host)
             ca, context = _authority(api, part, server, tunnel.port, host)
@@ -89,18 +90,26 @@ def _name_in(certificate: x509.Certificate, wanted: str) -> str:
     with suppress(x509.ExtensionNotFound):
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         names = alternatives.get_values_for_type(x509.DNSName)
-    if not names or {wanted, f"*.{wanted.partition('.')[2]}"} & {*names}:
+    wildcard = f"*.{wanted.partition('.')[2]}"
+    if not names or wanted in names or wildcard in names:
         return wanted
-    return min(names, key=lambda name: "*" in name).replace("*", "any").lower()
+    exact_names = [name for name in names if "*" not in name]
+    return (exact_names or names)[0].replace("*", "any").lower()
 
 
 def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tuple[str, ssl.SSLContext]:
-    """Return the first CA that a server's certificate passes: the entry's, or one that its pod mounts."""
-    named = (
-        [api.secret(part.namespace, part.sources[CA][0]).get(part.sources[CA][1], b"")] if CA in part.sources else []
-    )
+    """Return the CA (PEM) that has signed a server's certificate, and a context that trusts it.
+
+    The only candidate is the CA that the entry names. If it names none, everything that the pod mounts is tried.
+    """
+    candidates: Iterable[str]
+    if CA in part.sources:
+        secret, key = part.sources[CA]
+        candidates = [api.secret(part.namespace, secret).get(key, b"").decode(errors="replace")]
+    else:
+        candidates = mounted(api, server)
     why = "its pod mounts no certificate"
-    for text in [each.decode(errors="replace") for each in named] or mounted(api, server):
+    for text in candidates:
         if "BEGIN CERTIFICATE" in text and "PRIVATE KEY" not in text:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             try:

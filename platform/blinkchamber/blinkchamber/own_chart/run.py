@@ -3,6 +3,8 @@
 The steps: read the chart, create the cluster, install the chart, create accounts and a platform file for its servers,
 apply the conformance rules, and run the experiments. `corrections` are the keys of the user's --platform file, which
 override what BlinkChaos guesses about the servers.
+
+A platform file describes the servers to test. `earlier` names the runs with which this one is compared.
 """
 
 from __future__ import annotations
@@ -43,29 +45,33 @@ def run(
     request: InstallRequest, options: Options, earlier: Earlier, keep: bool, progress: Progress, existing: str = ""
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
-    options = options.settled()
+    options = options.settled()  # chooses a seed, if there is none
     check_options(options, earlier)
     if options.find_load:
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
     run_folder.check_parent()
     corrections = _corrections(request.corrections)
-    rules_off = reading.rules_off(request.corrections) if request.corrections and corrections.get(RULES_OFF) else {}
+    rules_off = {}  # the conformance rules that the user has turned off, with the reasons
+    if request.corrections and corrections.get(RULES_OFF):
+        rules_off = reading.rules_off(request.corrections)
     cluster.fetch_helm()
     with planned(request, rules_off, progress) as plan:
         check_zitadel(plan, corrections)
         faults.check_choice(options, plan, corrections)
-        images, count = Images.of(plan), nodes.needed(plan.release, nodes.machine())
+        images = Images.of(plan)
+        node_count = nodes.needed(plan.release, nodes.machine()) + 1  # one more for BlinkChaos itself
         chart = identity.identify(plan.renderer.pinned())
+        # For the run in the cluster: the version under test, and that we print the summary ourselves.
         variables = {subject.VARIABLE: subject.current(Path(request.chart.source, "Chart.yaml")), SUMMARY_FOLLOWS: "1"}
-        cluster_context = (
-            cluster.existing(existing, images)
-            if existing
-            else cluster.created("chart", count + 1, images, keep, progress)
-        )
+        if existing:
+            cluster_context = cluster.existing(existing, images)
+        else:
+            cluster_context = cluster.created("chart", node_count, images, keep, progress)
         with (
             cluster.exported(variables),
             cluster_context as kind,
-            installation(kind, plan, progress, keep or kind.is_new) as installed,
+            # A new cluster is removed as a whole, so the chart need not be uninstalled.
+            installation(kind, plan, progress, keep=keep or kind.is_new) as installed,
         ):
             if kind.is_new:
                 installed.note(*nodes.arrange(kind.api, plan.release))
@@ -76,9 +82,9 @@ def run(
             code, folders = _test(installed, chart, file, options, earlier, progress)
             if code:
                 installed.save_logs()
-    for folder in folders[:1]:
-        print_table(folder)
-        run_folder.conclude(folder)
+    if folders:  # any further one is the repetition for --confirm
+        print_table(folders[0])
+        run_folder.conclude(folders[0])
     return code
 
 
@@ -87,7 +93,7 @@ def _corrections(file: Path | None) -> Json:
     corrections = read_corrections(file)
     if file and isinstance(corrections.get(LOCUSTFILE), str):
         corrections[LOCUSTFILE] = str(file.parent.absolute() / corrections[LOCUSTFILE])
-        locustfiles.files(Path(corrections[LOCUSTFILE]))
+        locustfiles.files(Path(corrections[LOCUSTFILE]))  # only to fail early if it is unusable
     return corrections
 
 
@@ -96,20 +102,23 @@ def _with_namespaces(corrections: Json, plan: InstallPlan) -> Json:
     completed = dict(corrections)
     for container in plan.release.servers:
         namespaces = {one.workload.namespace for one in plan.release.of_kind(container.kind)}
-        if plan.namespace not in namespaces and (entry := completed.get(container.kind, {})) is not None:
+        entry = completed.get(container.kind, {})  # None if the user has left this server out
+        if plan.namespace not in namespaces and entry is not None:
             completed[container.kind] = {"namespace": container.workload.namespace} | entry
     return completed
 
 
 def _install(installed: Installation, name: str, corrections: Json, progress: Progress) -> Path:
-    """Install the chart, and return its platform file. Runs are compared only if their files have the same name."""
+    """Install the chart, create the test accounts, and return the path of the platform file."""
     kind = installed.kind
     corrections = _with_namespaces(corrections, installed.plan)
     set_up = SetUp(kind.api, installed.plan.namespace, corrections, progress, own_cluster=kind.is_new)
     installed.install(set_up)
     installed.admit_suite()
     content = set_up.platform()
-    write_private(file := kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml", as_text(content).encode())
+    # The file is named after the chart, because only runs whose files have the same name are compared.
+    file = kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml"
+    write_private(file, as_text(content).encode())
     installed.platform_file = as_text(path_keys.without_header_values(content))
     return file
 
@@ -130,13 +139,14 @@ def _test(
     readiness = findings.conformance(installed.kind.name, file).with_places(in_chart)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
     checked_live = {one.rule for one in readiness.results if one.status != OFF}
-    warnings = [*installed.notes, *(one.warning for rule, one in in_chart.items() if rule not in checked_live)]
+    only_seen_in_chart = [finding.warning for rule, finding in in_chart.items() if rule not in checked_live]
+    warnings = [*installed.notes, *only_seen_in_chart]
     repeat_with = shlex.join(_repeating_options(installed.plan.request))
     results = findings.ReportAdditions(chart, readiness, warnings, f"chaosblink run {repeat_with}")
     images = identity.images_of(installed.watch.pods())
 
     def amend(folders: list[Path]) -> None:
-        with suppress(PlatformError):  # the images from before the faults are known
+        with suppress(PlatformError):  # then the images from before the faults are enough
             images.extend(identity.images_of(installed.watch.pods()))
         results.add_to(folders, images)
 
@@ -156,9 +166,15 @@ def _repeating_options(request: InstallRequest) -> Iterator[str]:
         "--release": [chart.release],
         "--namespace": [chart.namespace],
         "--manifest": request.manifests,
-        **{option: [one if os.path.isfile(one) else one and "..."] for option, one in commands.items()},  # noqa: PTH113
+        **{option: [_shown(command)] for option, command in commands.items()},
         "--image": request.images,
         "--platform": [request.corrections],
     }
     for option, values in given.items():
         yield from (word for value in filter(None, values) for word in (option, str(value)))
+
+
+def _shown(command: str) -> str:
+    """Return a user's command as the report shows it: a script's path as it is, and anything else as `...`."""
+    is_script = os.path.isfile(command)  # noqa: PTH113 - Path.is_file raises for a very long command
+    return command if is_script or not command else "..."

@@ -3,6 +3,9 @@
 `chaosblink set-up` and `run --chart` use this. It guesses one entry for each product from the pods, as `describe` does,
 and lays the user's corrections (the keys of --platform FILE) over the guesses. It then creates a token in Vault and
 test users in ZITADEL, unless the user has supplied accounts. `content` is always the file's content so far.
+
+A platform file is the YAML that describes the servers to test. A `kind` is a product's key in it, a `Part` is that
+entry once parsed, and `identity` is the entry for ZITADEL.
 """
 
 from __future__ import annotations
@@ -42,7 +45,9 @@ _UNSEALED_BY_US = {"vault-auto-unseal": "The seal is Shamir's. Here the suite un
 
 def read_corrections(file: Path | None) -> Json:
     """Return the keys of a file that corrects the guesses. Its entries may be incomplete, and `null` removes one."""
-    content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True))) if file else {}
+    content: object = {}
+    if file:
+        content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True)))
     known = [*components.describable(), *NOT_SERVERS]
     if not isinstance(content, dict):
         raise FileError(f"{file}: it takes entries of a platform file, as in `redis: {{back_within: 15s}}`")
@@ -66,14 +71,17 @@ class SetUp:
     """
 
     def __init__(self, api: Api, namespace: str, corrections: Json, progress: Progress, *, own_cluster: bool) -> None:
-        self._api, self._namespace, self._corrections = api, namespace, corrections
-        self._progress, self._own_cluster = progress, own_cluster
+        self._api = api
+        self._namespace = namespace
+        self._corrections = corrections
+        self._progress = progress
+        self._own_cluster = own_cluster
         self._vault: vault_set_up.VaultSetUp | None = None
-        self._is_zitadel = False
+        self._is_zitadel = False  # whether the identity server is ZITADEL, the only one whose users we can create
 
     def advance(self) -> None:
         """Open Vault as far as its pods allow by now. Call it repeatedly; PlatformError only if waiting cannot help."""
-        with suppress(Away):
+        with suppress(Away):  # the API is unreachable for now
             if vault := self._vault or self._find_vault():
                 vault.advance()
 
@@ -95,10 +103,11 @@ class SetUp:
 
     def changes(self) -> list[str]:
         """Return what `platform` would create, one line each; PlatformError if it cannot. Changes nothing."""
-        content, lines = self._entries(), []
+        content = self._entries()
+        lines = []
         if self._creates_account(content, VAULT):
             vault = self._use_vault(content)
-            vault.administrator()
+            vault.administrator()  # raises if there is no administrator's token
             mount = content[VAULT].get("mount", vault_set_up.NAME)
             lines.append(
                 f"in Vault: the KV engine {mount}, the policy {vault_set_up.NAME}, and a token with that policy"
@@ -125,27 +134,33 @@ class SetUp:
         return content
 
     def _content_with_accounts(self) -> Json:
-        if self._own_cluster and (early := self._find_vault()):
-            early.wait_until_open(OPENS_WITHIN_S)  # only then does a Service lead to its leader
+        if self._own_cluster and (sealed := self._find_vault()):
+            sealed.wait_until_open(OPENS_WITHIN_S)  # only then can we guess which Service leads to its leader
         content = self._entries(self._progress)
-        if SENTINEL in content and "master" not in (self._corrections.get(SENTINEL) or {}):
+        if SENTINEL in content and not self._user_has_set(SENTINEL, "master"):
             content[SENTINEL] |= self._sentinel_master(_part(content, SENTINEL))
         if VAULT in content:
             vault = self._use_vault(content)
             account = vault.account() if self._creates_account(content, VAULT) else {}
             content[VAULT] = _merged(content[VAULT], account)
-            if AFTER_START not in (self._corrections.get(VAULT) or {}) and (unsealing := vault.after_start()):
+            if not self._user_has_set(VAULT, AFTER_START) and (unsealing := vault.after_start()):
                 content[VAULT] = _merged(content[VAULT], unsealing)
                 content[RULES_OFF] = _UNSEALED_BY_US | content.get(RULES_OFF, {})
         if self._creates_account(content, IDENTITY):
-            part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
-            content[IDENTITY] |= zitadel.set_up(self._api, part, zitadel.administrator(self._api, part), knows_issuer)
+            part = _part(content, IDENTITY)
+            administrator = zitadel.administrator(self._api, part)
+            knows_issuer = self._user_has_set(IDENTITY, "issuer")
+            content[IDENTITY] |= zitadel.set_up(self._api, part, administrator, knows_issuer)
             self._progress(f"ZITADEL has {zitadel.USERS} test users, and one has logged in")
         return content
 
+    def _user_has_set(self, kind: str, key: str) -> bool:
+        return key in (self._corrections.get(kind) or {})
+
     def _creates_account(self, content: Json, product: str) -> bool:
-        """Return whether an entry names our default Secret, and the user has not created that Secret."""
-        entry, secret = content.get(product, {}), f"chaosblink-{product}"
+        """Return whether we create a product's account: its entry names our Secret, which the user has not made."""
+        entry = content.get(product, {})
+        secret = f"chaosblink-{product}"
         if entry.get("secret") != secret or (product == IDENTITY and not self._is_zitadel):
             return False
         return not stored_secrets.is_the_users(self._api, entry["namespace"], secret)
@@ -158,10 +173,12 @@ class SetUp:
 
     def _find_vault(self) -> vault_set_up.VaultSetUp | None:
         """Return the Vault, even if the corrections leave it out of the test: other servers may need it."""
-        content = self._guessed({VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {})[0]
+        corrections = {VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {}
+        content, _ = self._guessed(corrections)
         return self._use_vault(content) if content.get(VAULT, {}).get("selector") else None
 
     def _use_vault(self, content: Json) -> vault_set_up.VaultSetUp:
+        """Return the one set-up of Vault, which keeps its progress, with the entry as it is now."""
         part = _part(content, VAULT)
         self._vault = self._vault or vault_set_up.VaultSetUp(self._api, part, self._progress, self._own_cluster)
         self._vault.part = part
@@ -185,44 +202,64 @@ class SetUp:
     def _guessed(self, corrections: Json) -> tuple[Json, dict[str, str]]:
         """Return the guessed entries with the corrections, and the reason for each one that cannot be tested."""
         corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NOT_SERVERS}
-        namespaces = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
-        discovered = [
-            each
-            for namespace in sorted(namespaces)
-            for each in inventory.servers_below(self._api, f"{CORE}/namespaces/{namespace}")
-        ]
-        discovered = [each for each in discovered if self._fits(each, corrected.get(each.kind, {}))]
-        guesses: Json = {}
-        left_out: dict[str, str] = {}
-        for each, why in sorted(inventory.with_reasons_to_omit(discovered), key=lambda judged: bool(judged[1])):
-            if each.kind not in guesses and (not why or each in discovered or corrected.get(each.kind)):
-                guesses[each.kind] = _entry(each)
-                left_out |= {each.kind: why} if why and each.kind not in corrected else {}
-                if each.kind == IDENTITY:
-                    self._is_zitadel = bool(each.installer.extra_account_keys)
-        for kind in (each for each in guesses if "secret" in corrected.get(each, {})):
-            guesses[kind].pop("keys", None)  # they are those of another Secret
+        guesses, left_out = self._guess_entries(corrected)
+        for kind, guess in guesses.items():
+            if "secret" in corrected.get(kind, {}):
+                guess.pop("keys", None)  # they are those of the Secret that we had guessed
         content = _merged(guesses, corrections)
-        for kind in (each for each in corrected if each in content):
-            usual = {"secret": vault_set_up.ACCOUNT} if kind == VAULT else {}
-            content[kind] = {"namespace": self._namespace} | usual | content[kind]
+        for kind in corrected:
+            if kind in content:  # the user may have written an entry for which we had no guess
+                defaults = {"namespace": self._namespace} | ({"secret": vault_set_up.ACCOUNT} if kind == VAULT else {})
+                content[kind] = defaults | content[kind]
         return content, left_out
 
-    def _fits(self, found: PodGroup, corrected: Json) -> bool:
+    def _guess_entries(self, corrected: Json) -> tuple[Json, dict[str, str]]:
+        """Return an entry for each product that was found, and the reason for each one that cannot be tested."""
+        discovered = self._discover(corrected)
+        guesses: Json = {}
+        left_out: dict[str, str] = {}
+        # If a product has several groups of pods, prefer one without a reason to omit it.
+        candidates = sorted(inventory.with_reasons_to_omit(discovered), key=lambda candidate: bool(candidate[1]))
+        for group, why_omitted in candidates:
+            if group.kind in guesses:
+                continue
+            is_pooler = group not in discovered  # `with_reasons_to_omit` adds the groups' connection poolers
+            if why_omitted and is_pooler and not corrected.get(group.kind):
+                continue
+            guesses[group.kind] = _entry(group)
+            if why_omitted and group.kind not in corrected:
+                left_out[group.kind] = why_omitted
+            if group.kind == IDENTITY:
+                self._is_zitadel = bool(group.installer.extra_account_keys)  # only ZITADEL has such keys
+        return guesses, left_out
+
+    def _discover(self, corrected: Json) -> list[PodGroup]:
+        """Return the groups of known servers in the namespaces in question, as far as they fit the corrections."""
+        namespaces = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
+        groups = [
+            group
+            for namespace in sorted(namespaces)
+            for group in inventory.servers_below(self._api, f"{CORE}/namespaces/{namespace}")
+        ]
+        return [group for group in groups if self._fits(group, corrected.get(group.kind, {}))]
+
+    def _fits(self, group: PodGroup, corrected: Json) -> bool:
         """Return whether these servers may be the ones that a correction means."""
-        in_namespace = found.namespace == (corrected.get("namespace") or self._namespace)
+        in_namespace = group.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
-        return in_namespace and (not selector or selects(selector, labels(found.pods[0])))
+        return in_namespace and (not selector or selects(selector, labels(group.pods[0])))
 
 
-def _entry(found: PodGroup) -> Json:
+def _entry(group: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
-    entry, secret = inventory.proposed_entry(found), f"chaosblink-{found.kind}"
-    is_needless = not components.entry_of(found.kind).needs_account and secret not in (found.around.secrets or ())
+    entry = inventory.proposed_entry(group)
+    secret = f"chaosblink-{group.kind}"
+    is_needless = not components.entry_of(group.kind).needs_account and secret not in (group.around.secrets or ())
     return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
 
 
 def _checked(content: Json) -> Parts:
+    """Return the parsed platform file; raise an error if it is invalid."""
     return platform_file.checked_parts(content, {}, "the guesses with the corrections of --platform", only_read=False)
 
 

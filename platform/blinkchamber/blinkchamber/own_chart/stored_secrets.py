@@ -37,11 +37,8 @@ def store(api: Api, namespace: str, name: str, values: dict[str, str]) -> None:
 
 def issued_by(part: Part, **more: str) -> dict[str, str]:
     """Return the value with which `issuer_of` finds an entry's servers again."""
-    return {
-        SERVERS: json.dumps(
-            {part.kind: {key: part.written[key] for key in _LOCATING_KEYS if key in part.written} | more}
-        )
-    }
+    entry = {key: part.written[key] for key in _LOCATING_KEYS if key in part.written}
+    return {SERVERS: json.dumps({part.kind: entry | more})}
 
 
 def issuer_of(values: dict[str, str]) -> Part:
@@ -59,7 +56,7 @@ def namespaces_with(api: Api, name: str) -> list[str]:
 
 def remove(api: Api, namespace: str, name: str, keys: Iterable[str]) -> None:
     """Remove these values from a Secret."""
-    body = {"metadata": {"name": name, "labels": OURS}, "data": dict.fromkeys(keys)}
+    body = {"metadata": {"name": name, "labels": OURS}, "data": dict.fromkeys(keys)}  # a null removes a key
     api.put(f"{CORE}/namespaces/{namespace}/secrets", body)
 
 

@@ -1,4 +1,7 @@
-"""For `chaosblink disallow`: revokes the tokens that `set-up` has created in a cluster's Vault and ZITADEL."""
+"""For `chaosblink disallow`: revokes the tokens that `set-up` has created in a cluster's Vault and ZITADEL.
+
+Each token is in a Secret, together with the description of the servers that have issued it (stored_secrets.py).
+"""
 
 from __future__ import annotations
 
@@ -19,28 +22,35 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
     problems = []
     for name, keys in _KEYS.items():
         for namespace in _namespaces(api, name, progress):
-            values, token = stored_secrets.read(api, namespace, name), f"the token in the Secret {namespace}/{name}"
-            if keys[0] not in values:
+            values = stored_secrets.read(api, namespace, name)
+            described_token = f"the token in the Secret {namespace}/{name}"
+            is_revoked_already = keys[0] not in values
+            if is_revoked_already:
                 continue
             if stored_secrets.SERVERS not in values:
-                progress(f"warning: {token} cannot be revoked from here; revoke it yourself, or let it expire")
+                progress(
+                    f"warning: {described_token} cannot be revoked from here; revoke it yourself, or let it expire"
+                )
                 continue
             try:
                 _revoke(api, name, values, progress)
             except (PlatformError, OSError, httpx.HTTPError) as error:
                 step = "repeat this command, or delete that Secret if its servers are gone"
-                problems.append(f"{token} was not revoked: {one_line(error)}; {step}")
+                problems.append(f"{described_token} was not revoked: {one_line(error)}; {step}")
             else:
                 stored_secrets.remove(api, namespace, name, (*keys, stored_secrets.SERVERS))
-                progress(f"revoked {token}; `chaosblink set-up` creates a new one")
+                progress(f"revoked {described_token}; `chaosblink set-up` creates a new one")
     refuse(problems)
 
 
 def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[str]:
-    """Only warn if the user may not list Secrets, because `disallow` needs that right for nothing else."""
+    """Return the namespaces with our Secret of this name. Only warn if the user may not list Secrets.
+
+    `disallow` needs that right for nothing else.
+    """
     try:
         return stored_secrets.namespaces_with(api, name)
-    except Away:
+    except Away:  # the API is unreachable
         raise
     except PlatformError as error:
         progress(f"warning: if `set-up` has made a Secret {name}, its token was not revoked: {error}")

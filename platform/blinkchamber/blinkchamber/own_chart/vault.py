@@ -2,6 +2,9 @@
 
 A Vault is open when it has a leader and every server is unsealed. Pods start one by one, so the installation calls
 `advance` repeatedly until then. Keys and tokens travel only in requests' bodies and headers, and are kept in Secrets.
+
+`part` is Vault's entry in the platform file, the YAML that describes the servers to test. A `Member` is one of its
+pods. `Answered` is an HTTP error from Vault, and `seal` is a server's answer to sys/seal-status.
 """
 
 from __future__ import annotations
@@ -68,12 +71,15 @@ class VaultSetUp:
     """The servers of an entry. Only those in a cluster of our own are initialised and unsealed."""
 
     def __init__(self, api: Api, part: Part, progress: Callable[[str], None], own_cluster: bool) -> None:
-        self._api, self.part, self._progress, self._own_cluster = api, part, progress, own_cluster
+        self._api = api
+        self.part = part
+        self._progress = progress
+        self._own_cluster = own_cluster
         self.waits_for = "no server runs"
         """Why it is not open; empty once it has a leader and every server is unsealed."""
         self._leader: Member | None = None
-        self._unsaved: dict[str, dict[str, str]] = {}
-        self._unjoined_since: dict[str, float] = {}
+        self._unsaved: dict[str, dict[str, str]] = {}  # the Secrets that are still to be stored, by name
+        self._unjoined_since: dict[str, float] = {}  # by server
         self._open_containers: list[Any] = []
         """The states of the containers when Vault was last open. While they stay the same, nothing is to be done."""
 
@@ -103,7 +109,8 @@ class VaultSetUp:
 
     def _read_seals(self, servers: list[Member]) -> dict[str, Json]:
         """Return the seal status of each server that answers, by its name, and note which one leads."""
-        seals, self._leader = {}, None
+        seals = {}
+        self._leader = None
         for server in servers:
             with suppress(OSError, httpx.HTTPError, Answered), self._connect(server) as client:
                 seals[server.instance.name] = _ask(client, "GET", "sys/seal-status")
@@ -119,10 +126,13 @@ class VaultSetUp:
             if is_first and not self._secret(ROOT, "token"):
                 self._initialise(client, seal)
                 self._progress(f"initialised Vault; its keys are in the Secrets {ROOT} and {UNSEAL}")
-            elif not seal["initialized"] and not (self._leader and self._join(server, client, self._leader, seal)):
-                return
-            for key in self._secret(UNSEAL, "keys").split() if seal_type(seal) == "shamir" else ():
-                _ask(client, "PUT", "sys/unseal", {"key": key})
+            elif not seal["initialized"]:
+                may_unseal = self._leader and self._join(server, client, self._leader, seal)
+                if not may_unseal:
+                    return
+            if seal_type(seal) == "shamir":  # any other seal opens by itself
+                for key in self._secret(UNSEAL, "keys").split():
+                    _ask(client, "PUT", "sys/unseal", {"key": key})
 
     def _initialise(self, client: PodClient, seal: Json) -> None:
         kind = "secret" if seal_type(seal) == "shamir" else "recovery"
@@ -140,14 +150,15 @@ class VaultSetUp:
 
     def _join(self, server: Member, client: PodClient, leader: Member, seal: Json) -> bool:
         """Join a server to the leader, unless its configuration does that. Return whether it may be unsealed now."""
-        name, since = server.instance.name, self._unjoined_since.setdefault(server.instance.name, time.monotonic())
+        name = server.instance.name
+        since = self._unjoined_since.setdefault(name, time.monotonic())
         is_raft = seal.get("storage_type") == "raft"
-        by_itself = not is_raft or any("retry_join" in text for text in pods.mounted(self._api, server))
+        joins_by_itself = not is_raft or any("retry_join" in text for text in pods.mounted(self._api, server))
         if time.monotonic() - since > JOINS_WITHIN_S:
-            look_at = "its retry_join" if is_raft and by_itself else "its storage"
+            look_at = "its retry_join" if is_raft and joins_by_itself else "its storage"
             raise PlatformError(f"{name} has not joined Vault within {JOINS_WITHIN_S:g} s; check its log and {look_at}")
-        if by_itself:
-            return is_raft  # with a Shamir seal, some versions call themselves initialised only after the key
+        if joins_by_itself:
+            return is_raft  # with a Shamir seal, some versions finish joining only once they have got the key
         with self._connect(leader) as at_leader:
             address = f"{at_leader.scheme}://{authority(leader.instance.address, leader.instance.port)}"
             trust = {"leader_ca_cert": at_leader.ca, "leader_tls_servername": at_leader.host} if at_leader.ca else {}
@@ -165,7 +176,7 @@ class VaultSetUp:
                 self.advance()
             except PlatformError as error:
                 failures[:] = [error]
-                return type(error) is PlatformError  # the API's errors may pass
+                return type(error) is PlatformError  # its subclasses are the API's errors, which may go away
             failures.clear()
             return not self.waits_for
 
@@ -195,13 +206,14 @@ class VaultSetUp:
     )
     def account(self) -> Json:
         """Create the engine, the policy and a token; return the entry's keys for them."""
-        mount, token = self.part.written.get("mount", NAME), self.administrator()
+        mount = self.part.written.get("mount", NAME)
+        token = self.administrator()
         with self._at_leader() as client:
             if f"{mount}/" not in _ask(client, "GET", "sys/mounts", token=token)["data"]:
                 _ask(client, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
             _ask(client, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
             if earlier := self._secret(ACCOUNT, "token"):
-                _revoke(client, earlier)  # once it is replaced, `disallow` could not find it
+                _revoke(client, earlier)  # now, because `disallow` finds only the token that is in the Secret
             wanted = {"policies": [NAME], "ttl": TOKEN_TTL, "display_name": NAME}
             client_token = _ask(client, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
             values = {
@@ -210,7 +222,7 @@ class VaultSetUp:
                 **stored_secrets.issued_by(self.part),
             }
             if _ask(client, "GET", "sys/seal-status").get("storage_type") == "raft":
-                values[ADMIN_TOKEN] = client_token
+                values[ADMIN_TOKEN] = client_token  # its policy also allows reading Raft's state
                 self._until_all_vote(client, client_token)
         stored_secrets.store(self._api, self.part.namespace, ACCOUNT, values)
         self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
@@ -239,8 +251,10 @@ class VaultSetUp:
             assert self._leader
             container = (self._leader.namespace, self._leader.instance.name, self._leader.box)
         program = output_of(self._api, container, ["sh", "-c", "command -v bao || command -v vault"]).strip()
-        # It talks to its own pod, whose address no certificate has.
-        write = f"{program} write -address={client.scheme}://{{address}}{' -tls-skip-verify' if client.ca else ''}"
+        # The script runs in the restarted pod and reads the keys from its input. The engine fills in {address}, which
+        # is in no certificate, so the certificate cannot be verified.
+        skip_verify = " -tls-skip-verify" if client.ca else ""
+        write = f"{program} write -address={client.scheme}://{{address}}{skip_verify}"
         script = f'while read -r key; do printf %s "$key" | {write} sys/unseal key=- || exit; done'
         self._progress("Vault has a Shamir seal, so the suite unseals each server that restarts")
         return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {AFTER_START_INPUT: f"{UNSEAL}/keys"}}

@@ -2,6 +2,8 @@
 
 Kubernetes retries for ever, and a crash often ends once another pod is up. So a trouble (obstacles.py) ends the
 installation only after a time without any progress, which `TROUBLES` has for each kind.
+
+An `Awaited` is a pod, workload or Job that is not ready, with a `WaitReason` as its `why`.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, WaitReason
 from chaosblink.conformance.charts.objects import mappings_at, text_at
@@ -29,17 +31,27 @@ STUCK_AFTER_S = 600
 """Seconds without progress after which any installation is given up. Kubernetes pauses up to 360 s between retries."""
 WHILE_A_JOB_RUNS_S = 240
 """Seconds without progress for which a trouble may last while a Job that may cure it is running."""
+
+
+class Handling(NamedTuple):
+    """The seconds without any progress after which a trouble ends the installation, and the advice for the user."""
+
+    patience_s: float
+    cure: str
+
+
 TROUBLES = {
-    WaitReason.FAILED: (0, "correct it"),
-    WaitReason.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
-    WaitReason.PULL_FAILS: (STUCK_AFTER_S, "check the network, or pull it yourself and load it with --image"),
-    WaitReason.REFUSED: (60, "correct the chart, or supply what is missing with --manifest"),
-    WaitReason.NO_NODE: (60, "lower its requests or relax its placement in a further values file"),
-    WaitReason.LACKS: (60, "supply it with --manifest, --before-install or --after-vault"),
-    WaitReason.CRASHES: (120, "correct it, or turn that part off in a further values file"),
-    WaitReason.JOB_RETRIES: (STUCK_AFTER_S, "correct it, or turn that part off in a further values file"),
+    WaitReason.FAILED: Handling(0, "correct it"),
+    WaitReason.NO_IMAGE: Handling(
+        0, "correct its name, load a local one with --image, or add a pull secret with --manifest"
+    ),
+    WaitReason.PULL_FAILS: Handling(STUCK_AFTER_S, "check the network, or pull it yourself and load it with --image"),
+    WaitReason.REFUSED: Handling(60, "correct the chart, or supply what is missing with --manifest"),
+    WaitReason.NO_NODE: Handling(60, "lower its requests or relax its placement in a further values file"),
+    WaitReason.LACKS: Handling(60, "supply it with --manifest, --before-install or --after-vault"),
+    WaitReason.CRASHES: Handling(120, "correct it, or turn that part off in a further values file"),
+    WaitReason.JOB_RETRIES: Handling(STUCK_AFTER_S, "correct it, or turn that part off in a further values file"),
 }
-"""For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
 _PLAIN = re.compile("(?i)(user(name)?|dbname|database|host|port|mount|issuer)$")
 """Keys of Secrets whose values are names. Removing those would garble the names of pods."""
 _SHOWN_EVERY_S = 10
@@ -60,12 +72,17 @@ class InstallationWatch:
         progress: Progress,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._api, self._namespaces, self._progress, self._clock = api, namespaces, progress, clock
-        self._reached: set[str] = set()
-        self._reported: set[tuple[str, WaitReason]] = set()
+        self._api = api
+        self._namespaces = namespaces
+        self._progress = progress
+        self._clock = clock
+        self._reached: set[str] = set()  # the milestones so far
+        self._reported: set[tuple[str, WaitReason]] = set()  # the troubles that the user has been told of
         self._started: dict[str, int] = {}
         """How many attempts of each crashing pod had started at the last progress."""
-        self._last_progress, self._shown = clock(), (-float("inf"), "")
+        self._last_progress = clock()
+        self._shown_at = -float("inf")
+        self._shown_line = ""
 
     def listed(self, root: str, resource: str, **query: Any) -> list[Json]:
         """Return the objects of one kind in the watched namespaces."""
@@ -90,36 +107,47 @@ class InstallationWatch:
 
     def is_done(self, seen: Snapshot, also: Collection[Awaited] = ()) -> bool:
         """Show what is awaited, and return whether nothing is; PlatformError if the installation is stuck."""
-        if not (milestones := seen.milestones()) <= self._reached:
+        milestones = seen.milestones()
+        if milestones - self._reached:
             self._reached |= milestones
             self.moved()
         awaited = [*seen.awaited(), *also]
         troubles = [one for one in awaited if one.why.is_trouble]
-        for one in (one for one in troubles if TROUBLES[one.why][0] and (one.name, one.why) not in self._reported):
-            self._reported.add((one.name, one.why))
-            self._progress(f"not ready yet, Kubernetes retries: {without_secrets(str(one))}")
-        idle = self._clock() - self._last_progress
-        retried = [one for one in troubles if self._was_retried(one) or idle >= STUCK_AFTER_S]
-        if lasting := [one for one in retried if idle >= _patience(one.why, {other.why for other in awaited})]:
-            raise self.failure(f"the chart does not start; {TROUBLES[lasting[0].why][1]}", lasting)
-        if awaited and idle >= STUCK_AFTER_S:
+        self._report_new(troubles)
+        idle_s = self._clock() - self._last_progress
+        reasons = {one.why for one in awaited}
+        retried = [one for one in troubles if self._was_retried(one) or idle_s >= STUCK_AFTER_S]
+        if lasting := [one for one in retried if idle_s >= _patience(one.why, reasons)]:
+            cure = TROUBLES[lasting[0].why].cure
+            raise self.failure(f"the chart does not start; {cure}", lasting)
+        if awaited and idle_s >= STUCK_AFTER_S:
             raise self.failure(f"the installation has made no progress for {STUCK_AFTER_S} s", awaited)
         self._show(awaited)
         return not awaited
 
+    def _report_new(self, troubles: list[Awaited]) -> None:
+        """Tell the user once of each trouble that does not end the installation at once."""
+        for trouble in troubles:
+            if TROUBLES[trouble.why].patience_s and (trouble.name, trouble.why) not in self._reported:
+                self._reported.add((trouble.name, trouble.why))
+                self._progress(f"not ready yet, Kubernetes retries: {without_secrets(str(trouble))}")
+
     def _was_retried(self, trouble: Awaited) -> bool:
-        """Return false for a crash until an attempt that began after the last progress has failed too."""
+        """Return whether a trouble has outlasted the last progress: a crashing pod must have failed a new attempt."""
         if trouble.why is not WaitReason.CRASHES:
             return True
         before = self._started.setdefault(trouble.name, trouble.started)
         return trouble.failed > before
 
     def _show(self, awaited: list[Awaited]) -> None:
-        shown = [one.name.rpartition("/")[2] for one in awaited]
-        line = ", ".join(shown[:_SHOWN]) + (f" and {len(shown) - _SHOWN} more" if shown[_SHOWN:] else "")
-        shown_at, shown_line = self._shown
-        if line and self._clock() - shown_at >= _SHOWN_EVERY_S * (6 if line == shown_line else 1):
-            self._shown = self._clock(), line
+        short_names = [one.name.rpartition("/")[2] for one in awaited]
+        line = ", ".join(short_names[:_SHOWN])
+        if len(short_names) > _SHOWN:
+            line += f" and {len(short_names) - _SHOWN} more"
+        pause_s = _SHOWN_EVERY_S * (6 if line == self._shown_line else 1)
+        if line and self._clock() - self._shown_at >= pause_s:
+            self._shown_at = self._clock()
+            self._shown_line = line
             self._progress(f"waiting for {line}")
 
     def failure(self, headline: str, causes: list[Awaited]) -> PlatformError:
@@ -144,7 +172,8 @@ class InstallationWatch:
 
     def save(self, folder: Path) -> None:
         """Write the pods' states, the events and the end of each container's log, all without secrets."""
-        secret_values, pods = self.secrets(), self.pods()
+        secret_values = self.secrets()
+        pods = self.pods()
         texts = {
             "pods.txt": [
                 f"{text_at(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
@@ -177,8 +206,11 @@ class InstallationWatch:
 
 
 def _patience(trouble: WaitReason, others: set[WaitReason]) -> float:
-    """Return the seconds for which a trouble may last. A pod that awaits its image, or a Job, may still cure it."""
-    seconds = TROUBLES[trouble][0]
+    """Return the seconds for which a trouble may last, given the reasons why anything else is awaited.
+
+    It gets more time while something may still cure it: a pod that waits for its image, or a Job.
+    """
+    seconds = TROUBLES[trouble].patience_s
     if seconds and others & {WaitReason.PULLING, WaitReason.PULL_FAILS}:
         return STUCK_AFTER_S
     if trouble not in (WaitReason.LACKS, WaitReason.CRASHES):

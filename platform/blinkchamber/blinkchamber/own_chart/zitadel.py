@@ -2,6 +2,9 @@
 
 That needs an administrator's token or key, which is looked for in the namespace's Secrets and in ZITADEL's pods.
 A `Part` is the entry `identity` of the platform file.
+
+A `Member` is one of its pods, and `box` the name of the server's container. The stand-in is our imitation of
+ZITADEL.
 """
 
 from __future__ import annotations
@@ -74,17 +77,26 @@ def _in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
     """Yield tokens, then keys. A token counts only if its Secret's name says `admin`: others may be for anything."""
     listed = api.ask("list secrets", f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type=Opaque")["items"]
     keys = {each["metadata"]["name"]: each.get("data") or {} for each in listed}
-    names = sorted(keys, key=lambda name: ("iam-admin" not in name, "admin" not in name, name))
-    for name in (each for each in names if "admin" in each and "pat" in keys[each]):
-        yield Administrator(f"the Secret {name}", api.secret(namespace, name)["pat"].decode().strip())
-    for name, file in ((each, file) for each in names for file in keys[each] if file.endswith(".json")):
-        with suppress(ValueError):
-            key = json.loads(api.secret(namespace, name)[file])
-            if isinstance(key, dict) and key.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= {*key}:
-                yield Administrator(f"the Secret {name}", key=key)
+    likeliest_first = sorted(keys, key=lambda name: ("iam-admin" not in name, "admin" not in name, name))
+    for name in likeliest_first:
+        if "admin" in name and "pat" in keys[name]:  # a personal access token
+            yield Administrator(f"the Secret {name}", api.secret(namespace, name)["pat"].decode().strip())
+    for name in likeliest_first:
+        for file in (key for key in keys[name] if key.endswith(".json")):
+            with suppress(ValueError):
+                content = json.loads(api.secret(namespace, name)[file])
+                if _is_machine_key(content):
+                    yield Administrator(f"the Secret {name}", key=content)
+
+
+def _is_machine_key(content: object) -> bool:
+    if not isinstance(content, dict):
+        return False
+    return content.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= content.keys()
 
 
 def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
+    """Yield the tokens in the files that the servers' `TOKEN_FILES` name."""
     for server in described.members(api, part):
         container = next(each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.box)
         for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILES):
@@ -107,14 +119,19 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
             lambda: _token_for(admin.key, client.http, issuer),
             STEP_S,
             f"ZITADEL accepts the key in {admin.source}",
-            1.0,
+            every=1.0,
         )
-        if (earlier := stored_secrets.read(api, part.namespace, ACCOUNT)).get(zitadel_setup.TOKEN_ID):
-            _revoke(client.http, earlier)  # once it is replaced, `disallow` could not find it
+        earlier = stored_secrets.read(api, part.namespace, ACCOUNT)
+        if earlier.get(zitadel_setup.TOKEN_ID):
+            _revoke(client.http, earlier)  # now, because `disallow` finds only the token that is in the Secret
         setup = zitadel_setup.guest_setup(client.http, token, STEP_S)
-        account = setup.run(*_users(api, part.namespace), zitadel_setup.in_days(TOKEN_DAYS))
-    account |= stored_secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
-    stored_secrets.store(api, part.namespace, ACCOUNT, account | ({CA: client.ca} if client.ca else {}))
+        user_names, password = _users(api, part.namespace)
+        account = setup.run(user_names, password, zitadel_setup.in_days(TOKEN_DAYS))
+    if account[zitadel_setup.TOKEN_ID]:  # only a token with an id can be revoked later
+        account |= stored_secrets.issued_by(part, issuer=issuer)
+    if client.ca:
+        account[CA] = client.ca
+    stored_secrets.store(api, part.namespace, ACCOUNT, account)
     cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *pods.mounted(api, server)])
     return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: cost}
 
@@ -147,6 +164,7 @@ def _revoke(http: httpx.Client, values: dict[str, str]) -> None:
 
 
 def _headers_for(issuer: str) -> dict[str, str]:
+    """Return the headers that make a request to a pod look as if it had come through the public address."""
     return {"host": urlsplit(issuer).netloc, "x-forwarded-proto": urlsplit(issuer).scheme}
 
 
@@ -162,7 +180,8 @@ def _own_issuer(http: httpx.Client, guess: str) -> str:
 
 def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
     """Exchange a machine key for a token that opens ZITADEL's own API (RFC 7523)."""
-    now, user = int(time.time()), key["userId"]
+    now = int(time.time())
+    user = key["userId"]
     claims = {"iss": user, "sub": user, "aud": issuer, "iat": now - 5, "exp": now + 300}
     form = {
         "grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer",
@@ -178,6 +197,7 @@ def _users(api: Api, namespace: str) -> tuple[list[str], str]:
     if not {"username", "password"} <= values.keys():
         batch = secrets.token_hex(3)
         names = "\n".join(f"chaosblink-{batch}-{number}@chaosblink.test" for number in range(USERS))
-        values = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}  # each kind of character
+        # The suffix gives the password each kind of character that ZITADEL's policy demands.
+        values = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}
         stored_secrets.store(api, namespace, ACCOUNT, values)
     return values["username"].splitlines(), values["password"]
