@@ -22,20 +22,25 @@ if TYPE_CHECKING:
 class ChartTarget(Target):
     """A platform that was made from the chart's values."""
 
-    ours = True
+    ours = True  # BlinkChaos has deployed it, unlike the servers of a user's platform file
     component_classes = ALL
 
     def extras(self) -> Extras:
-        """Return what a round does only on BlinkChamber."""
+        """Return the steps that BlinkChamber adds to each round, which is one injection of a fault under load."""
         from blinkchamber.rounds.extras import PlatformExtras  # the clients are slow to import
 
         return PlatformExtras(self)
 
     def services(self) -> Services:
+        """Return the addresses and accounts with which the test clients reach each component."""
         return services(self)
 
     def facts(self) -> dict[str, Any]:
-        """Return what a run stores about the platform: its versions, its stand-ins and the words for its report."""
+        """Return what a run stores about the platform for its report.
+
+        These are the servers' versions, the products that we replace with imitations (stand-ins), the names by which
+        the report calls things (`words`), and the optional files that each round records.
+        """
         from chaosblink.recording.files import ADDED  # only a run needs it
 
         facts: dict[str, Any] = {"versions": self.versions(ALL), "words": promised.WORDS}
@@ -45,9 +50,10 @@ class ChartTarget(Target):
         return facts
 
     def lighter(self) -> str:
-        """Return the option that leaves out all optional parts; empty if none is deployed."""
+        """Return the option that makes the platform lighter by leaving out its optional parts; empty without any."""
         parts = [f"{part}.enabled=false" for part in capacity.PARTS if self.settings.get(part, {}).get("enabled")]
         return f"--set {','.join(parts)}" if parts else ""
 
     def why_absent(self, component: str) -> str:
+        """Return a sentence on why a component is not deployed."""
         return capacity.why_absent(component, self.kind, self.settings)

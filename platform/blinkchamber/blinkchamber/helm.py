@@ -24,6 +24,7 @@ REDIRECTING = ("HELM_KUBE", "HELM_DRIVER")
 CANCELLABLE = ("install", "upgrade")
 """The commands that record a release as failed when they are told to end; the others would leave it pending."""
 WHOLE_HISTORY = "--history-max=0"
+"""Keeps every revision, so that a rollback can reach any of them."""
 
 
 class HelmError(PlatformError):
@@ -52,12 +53,14 @@ def run(
     variables = {name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING)}
 
     def let_it_end(helm: subprocess.Popen[str]) -> None:
+        """After an interrupt, cancel Helm if that is safe, and wait until it has ended."""
         if arguments[0] in CANCELLABLE:
             helm.terminate()
         helm.communicate()
 
     stdin = json.dumps(values, ensure_ascii=False)
-    done = call(command, stdin, variables, meanwhile, let_it_end, own_session=True)  # Ctrl-C must not reach a rollback
+    # Helm gets its own session, so that Ctrl-C in the terminal cannot stop it in the middle of a rollback.
+    done = call(command, stdin, variables, meanwhile, let_it_end, own_session=True)
     if done.returncode:
         raise HelmError(error_line(done.stderr) or f"helm ended with {done.returncode}")
     return done.stdout
@@ -68,7 +71,9 @@ def render(chart: Path, values: Values, name: str, namespace: str, check_schema:
     options = [f"--namespace={namespace}", f"--kube-version={KUBERNETES}"]
     if not check_schema:
         options.append("--skip-schema-validation")
-    _, *parts = re.split(r"(?m)^---\n# Source: (.+)\n", run("template", name, chart, *options, values=values))
+    output = run("template", name, chart, *options, values=values)
+    # Helm begins each object with a comment that names its template, so `parts` alternates between names and objects.
+    _, *parts = re.split(r"(?m)^---\n# Source: (.+)\n", output)
     texts: dict[str, str] = {}
     for template, text in zip(parts[::2], parts[1::2], strict=True):
         texts[template] = f"{texts[template]}---\n{text}" if template in texts else text
@@ -117,8 +122,8 @@ class Helm:
 
     def planned(self, chart: Path, values: Values, *options: str) -> str:
         """Return the manifest that `helm upgrade` would apply with these options, and change nothing."""
-        said = self._run("upgrade", self.name, chart, "--dry-run=client", "--output=json", *options, values=values)
-        return str(json.loads(said)["manifest"])
+        output = self._run("upgrade", self.name, chart, "--dry-run=client", "--output=json", *options, values=values)
+        return str(json.loads(output)["manifest"])
 
     def rollback(self, revision: int | None, within: int, wait: bool = True) -> None:
         """Roll back to a revision, or with None to the previous one."""

@@ -1,4 +1,8 @@
-"""The report's chart of what BlinkChamber's own monitoring saw in a round."""
+"""The report's chart of what BlinkChamber's own monitoring saw in a round.
+
+A round is one injection of a fault. `view` is the stretch of time that the round's charts show, and times are in
+seconds since the fault (`t0`).
+"""
 
 from __future__ import annotations
 
@@ -6,11 +10,14 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, chart, width_of
 from chaosblink.report.graphs.chart_round import PLOT, Row, Window, lines, looks_of, seconds
 
+LINE_HEIGHT = 13
+"""Pixels between the labels of two alerts."""
+
 
 def metrics(recorded: Round, view: Window) -> Figure | None:
     """Draw the data of the platform's own monitoring, with its alerts; None if there is none."""
     events = recorded.metrics
-    rows = [
+    samples = [
         {"at": seconds(event.at, view.t0), "value": event.data["value"], "name": event.data["expression"]}
         for event in events
         if event.kind == "sample"
@@ -20,16 +27,19 @@ def metrics(recorded: Round, view: Window) -> Figure | None:
         for event in events
         if event.kind == "alert"
     ]
-    if not rows and not alerts:
+    if not samples and not alerts:
         return None
-    looks = looks_of(sorted({str(row["name"]) for row in rows}))
+    looks = looks_of(sorted({str(sample["name"]) for sample in samples}))  # a colour for each metric
     summary = ", ".join(f"{alert['alert']} after {alert['at']:.1f} s" for alert in alerts) or "no alert"
 
     def draw(canvas: Canvas) -> None:
-        x, top, bottom = lines(canvas, view, rows, "value", looks)
+        x, top, bottom = lines(canvas, view, samples, "value", looks)  # `x` converts seconds to pixels
         for number, alert in enumerate(alerts):
-            at, y = x(alert["at"]), top + 11 + number * 13 % (PLOT - 13)
-            canvas.line([(at, top), (at, bottom)], Look("fail", "4 3"))
-            canvas.text(min(at + 4, max(canvas.right - width_of(alert["alert"]), 0)), y, alert["alert"])
+            line_x = x(alert["at"])
+            canvas.line([(line_x, top), (line_x, bottom)], Look("fail", "4 3"))
+            # Each label is a line below the last, and starts at the top again once the plot is full.
+            label_y = top + 11 + (number * LINE_HEIGHT) % (PLOT - LINE_HEIGHT)
+            rightmost_x = max(canvas.right - width_of(alert["alert"]), 0)
+            canvas.text(min(line_x + 4, rightmost_x), label_y, alert["alert"])
 
     return chart("Metrics and alerts of the platform", summary, draw, f"As Prometheus has them: {summary}.")

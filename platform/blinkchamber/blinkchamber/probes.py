@@ -1,4 +1,8 @@
-"""BlinkChamber's Chaos Toolkit probes. Experiments find them in the module `chaosblink.probes`."""
+"""BlinkChamber's Chaos Toolkit probes. Experiments find them in the module `chaosblink.probes`.
+
+A round is one injection of a fault under load. `mark` records an event in its timeline, and `failing` turns our
+errors into Chaos Toolkit's. A store is PostgreSQL, Vault or Redis.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,8 @@ def alert_ends(alert: str, within: float = 120.0) -> float:
 
 def _until_alert(alert: str, status: str, within: float) -> float:
     began = time.monotonic()
-    since = psutil.Process().create_time()  # each round forks a new toolkit, long after this module was imported
+    # Only this round's alerts count. Each round forks this process anew, so it began with the process.
+    since = psutil.Process().create_time()
 
     def arrived() -> bool:
         return any((each["alert"], each["status"]) == (alert, status) for each in receiver.alerts(since))
@@ -65,7 +70,7 @@ def restored() -> dict[str, float]:
     Returns the seconds each took; what came back is in the round's `restored.jsonl`.
     """
     seconds: dict[str, float] = {}
-    folder = os.environ.get(ROUND)
+    folder = os.environ.get(ROUND)  # the round's folder; None in a plain `chaos run`
     with failing():
         backups = Backups(open_target())
         with ExitStack() as servers:

@@ -27,13 +27,14 @@ class LocalSampler:
 
     def __init__(self, spec: ObserverSpec) -> None:
         self._table = ProcessTable()
-        self._own, self._others = CpuSampler(spec.processes), OthersSampler(run=spec.run or os.getppid())
+        self._instances = CpuSampler(spec.processes)
+        self._others = OthersSampler(run=spec.run or os.getppid())
 
     def sample(self) -> list[Event]:
         """Return the `cpu` events since the last sample."""
         processes = self._table.read()
-        members = self._own.members(processes)
-        return [*self._own.sample(processes, members), *self._others.sample(processes, members)]
+        members = self._instances.members(processes)
+        return [*self._instances.sample(processes, members), *self._others.sample(processes, members)]
 
 
 def read_processes() -> dict[int, Process]:
@@ -51,8 +52,8 @@ class CpuSampler:
         """`sources` tells for each instance where its processes are found."""
         self._namespaces = {_inode(source.netns): name for name, source in sources.items() if source.netns}
         self._directories = {f"{source.directory}/": name for name, source in sources.items() if source.directory}
-        self._owners: dict[tuple[int, int], str | None] = {}
-        self._before: dict[str, tuple[int, float]] = {}
+        self._owners: dict[tuple[int, int], str | None] = {}  # the instance of each process, by pid and start time
+        self._before: dict[str, tuple[int, float]] = {}  # each instance's last sample: when, and its CPU seconds
 
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
         """Return a `cpu` event per instance, none for its first sample, which is the baseline."""
@@ -71,7 +72,8 @@ class CpuSampler:
 
     def members(self, processes: Mapping[int, Process]) -> dict[str, list[int]]:
         """Return the pids by instance."""
-        members: dict[str, list[int]] = {n: [] for n in (*self._namespaces.values(), *self._directories.values())}
+        instances = (*self._namespaces.values(), *self._directories.values())
+        members: dict[str, list[int]] = {name: [] for name in instances}
         for process in processes.values():
             owner = self._owner(process)
             if owner:
@@ -83,7 +85,8 @@ class CpuSampler:
         identity = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
         # It leaves both when it exits, but its CPU time still belongs to its instance.
-        if identity not in self._owners or since_boot() - process.started * TICK_S < 2:
+        age_s = since_boot() - process.started * TICK_S
+        if identity not in self._owners or age_s < 2:
             owner = self._by_namespace(process.pid) or self._by_directory(process.pid)
             self._owners[identity] = owner or self._owners.get(identity)
         return self._owners[identity]
@@ -132,16 +135,19 @@ class OthersSampler:
 
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
         """Return one `cpu` event of `others`, or none the first time; `members` are the pids of each instance."""
-        now, machine_s = time.monotonic_ns(), machine.busy_s(*COUNTED)
+        now = time.monotonic_ns()
+        machine_s = machine.busy_s(*COUNTED)
         servers = {pid for pids in members.values() for pid in pids}
         own_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
         own_s["run"] = sum(
             p.cpu_s for p in processes.values() if p.pid not in servers and self._is_of_run(p, processes)
         )
         own_s["kernel"] = sum(p.cpu_s for p in processes.values() if p.kernel)
+        # A process that ends adds its CPU time to its parent's. If the parent has ended too, that time is lost.
         orphaned_s = sum(p.cpu_s for p in self._previous_servers if p.pid not in servers and p.parent not in servers)
 
-        previous, self._previous = self._previous, _Reading(now, machine_s, own_s)
+        previous = self._previous
+        self._previous = _Reading(now, machine_s, own_s)
         self._previous_servers = [processes[pid] for pid in servers]
         if not previous:
             return []

@@ -19,23 +19,30 @@ from chaosblink.platforms.kubernetes import names
 def step(
     name: str, options: Options, wanted: bool | None, progress: job.Progress
 ) -> Callable[[Target, Path], None] | None:
-    """Return the run's last step, if it has one. `wanted` is None if the user has left that to the options."""
+    """Return the function that runs the suites as the run's last step, or None if they should not run.
+
+    `wanted` is --conformance or --no-conformance. Without either (None), they run only after a plain local run.
+    """
     in_cluster = cluster_life.selected_cluster(name) or names.in_pod()
     if wanted and in_cluster:
         raise PlatformError("in a cluster, run `chaosblink conformance` first, and then use --include conformance")
     if wanted and options.find_load:
         raise PlatformError("--find-load makes several runs: leave out --conformance")
     if wanted is None:
-        wanted = not (in_cluster or options.experiments or options.storm or options.only_round or options.weakened)
+        has_chosen_faults = options.experiments or options.storm or options.only_round or options.weakened
+        wanted = not (in_cluster or has_chosen_faults)
     return partial(_run_suites, options.confirm, progress) if wanted else None
 
 
 def _run_suites(confirm: bool, progress: job.Progress, target: Target, run: Path) -> None:
+    """Wait until the platform is redundant again, run the suites, and store their verdicts in the folder `run`."""
     progress("running the conformance suites")
-    with job.shared(target):
-        if gaps := survey(target, REDUNDANT_WITHIN, progress)[1]:
+    with job.shared(target):  # keeps chaos runs away
+        _, gaps = survey(target, REDUNDANT_WITHIN, progress)  # why each component is not redundant
+        if gaps:
             why = "; ".join(f"{component}: {gap}" for component, gap in gaps.items())
             suite_results.store_absence(run, "conformance", f"the platform did not recover from the faults ({why})")
             return
-        options = [f"-n{job.WORKERS}", "--disable-warnings", *(job.AGAIN if confirm else ())]
+        retries = job.AGAIN if confirm else ()
+        options = [f"-n{job.WORKERS}", "--disable-warnings", *retries]
         job.record(target, run, job.suites(), options)

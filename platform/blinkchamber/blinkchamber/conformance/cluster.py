@@ -1,8 +1,8 @@
 """Gives the tests in suites/ access to the cluster of a running BlinkChamber.
 
-Conformance tests read its objects through the API, also as other accounts. The tests of the owner's procedures run
-kubectl with the user's own rights, and record each command with its time.
-The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+Conformance tests read its objects through the API, also as other accounts. BlinkChamber imitates a production platform,
+whose owner has documented procedures such as backups (docs/platform.md). Their tests run kubectl with the user's own
+rights, and record each command with its time.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
 
 
 def pods(target: Target) -> list[Json]:
-    """Return the platform's pods, including those of Jobs, but without the suite's own stranger pod."""
+    """Return the platform's pods, including those of Jobs, but not the suite's pod for testing network policies."""
     found = [pod for pod in listed(target, "api/v1:pods") if pod["metadata"]["name"] != chart_names.STRANGER]
     assert found, "the platform has no pod"
     return found
@@ -173,7 +173,8 @@ class Kubectl:
 
         PlatformError if it fails, or does not prompt or end within `within` seconds.
         """
-        began, shown = time.monotonic(), f"kubectl {shlex.join(arguments)}"
+        began = time.monotonic()
+        shown = f"kubectl {shlex.join(arguments)}"
         command = [f"--context={self.context}", *arguments]
         terminal = pexpect.spawn(program(), command, timeout=within, encoding="utf-8", codec_errors="replace")
         try:

@@ -1,6 +1,9 @@
 """Prints a table of what is tested for each requirement in the platform owner's document (docs/platform.md).
 
 It counts the conformance tests by parsing their files, and finds the experiments by their tags.
+
+The owner runs the production platform that BlinkChamber imitates. A promise is a guarantee that judges the
+experiments which it names, and a target is a place where BlinkChamber runs.
 """
 
 from __future__ import annotations
@@ -53,8 +56,9 @@ REQUIREMENTS = (
 
 def text(root: Path = ROOT) -> str:
     """Return the whole page."""
-    known, promised = {target: _experiments(root, target) for target in TARGETS}, promises.load()
-    rows = [_line(row, root, known, promised) for row in REQUIREMENTS]
+    experiments = {target: _experiments(root, target) for target in TARGETS}
+    all_promises = promises.load()
+    rows = [_line(row, root, experiments, all_promises) for row in REQUIREMENTS]
     heads = ["row of the owner's document", "conformance, local", "conformance, Kubernetes", "chaos, local"]
     heads += ["chaos, Kubernetes", "promises"]
     lines = [
@@ -68,7 +72,7 @@ def text(root: Path = ROOT) -> str:
         _cells(["---"] * len(heads)),
         *(_cells(row) for row in rows),
         "",
-        *_uncovered(root, known["kubernetes"]),
+        *_uncovered(root, experiments["kubernetes"]),
     ]
     return "\n".join(lines).rstrip() + "\n"
 
@@ -77,10 +81,16 @@ Experiments = dict[str, list[str]]
 """Tags of the experiments by name."""
 
 
-def _line(row: Requirement, root: Path, known: dict[str, Experiments], promised: list[promises.Promise]) -> list[str]:
+def _line(
+    row: Requirement, root: Path, experiments: dict[str, Experiments], all_promises: list[promises.Promise]
+) -> list[str]:
+    """Return the cells of one requirement's row. `experiments` has those of each target."""
     counts = [sum(tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
-    chosen = {target: [name for name, tags in known[target].items() if _is_about(row, tags)] for target in TARGETS}
-    judged = [p for p in promised if set(p.experiments) & {name for names in chosen.values() for name in names}]
+    chosen = {
+        target: [name for name, tags in experiments[target].items() if _is_about(row, tags)] for target in TARGETS
+    }
+    on_any_target = {name for names in chosen.values() for name in names}
+    judged = [promise for promise in all_promises if on_any_target.intersection(promise.experiments)]
     return [
         row.title,
         *[f"{count} tests" if count else NOTHING for count in counts],
@@ -100,9 +110,10 @@ def _experiments(root: Path, target: str) -> Experiments:
         files += sorted((root / "experiments" / "kubernetes").glob("*.yaml"))
     tags_by_name = {path.stem: list(yaml_files.read_yaml(path).get("tags", [])) for path in files}
     servers = yaml_files.read_yaml(CHART / "values.yaml")["servers"]
-    elsewhere = {name for name, entry in servers.items() if entry.get("onlyOn", target) != target}
-    elsewhere |= set(TARGETS) - {target}  # a target as a tag: the experiment runs only there
-    return {name: tags for name, tags in tags_by_name.items() if not elsewhere & set(tags)}
+    # An experiment cannot run here if it is tagged with a server that exists only elsewhere, or with another target.
+    foreign_tags = {name for name, entry in servers.items() if entry.get("onlyOn", target) != target}
+    foreign_tags |= set(TARGETS) - {target}
+    return {name: tags for name, tags in tags_by_name.items() if foreign_tags.isdisjoint(tags)}
 
 
 class Tests(list[tuple[str, tuple[str, ...]]]):
@@ -139,15 +150,18 @@ def _targets(marks: list[ast.expr]) -> tuple[str, ...]:
     return TARGETS
 
 
-def _uncovered(root: Path, known: Experiments) -> list[str]:
+def _uncovered(root: Path, experiments: Experiments) -> list[str]:
     """Return lines for the suites and experiments that belong to no row, so that none is omitted silently."""
     folders = {path.parent.name for path in (root / "suites").glob("*/test_*.py")}
-    suites = sorted(
-        name for name in folders - {suite for row in REQUIREMENTS for suite in row.suites} if tests(root, name)
-    )
-    loose = sorted(name for name in known if not any(_is_about(row, known[name]) for row in REQUIREMENTS))
-    lines = [f"Suites beyond the document: {', '.join(suites)}."] if suites else []
-    return lines + ([f"Experiments on no single row: {', '.join(loose)}."] if loose else [])
+    covered = {suite for row in REQUIREMENTS for suite in row.suites}
+    suites = sorted(name for name in folders - covered if tests(root, name))
+    loose = sorted(name for name, tags in experiments.items() if not any(_is_about(row, tags) for row in REQUIREMENTS))
+    lines = []
+    if suites:
+        lines.append(f"Suites beyond the document: {', '.join(suites)}.")
+    if loose:
+        lines.append(f"Experiments on no single row: {', '.join(loose)}.")
+    return lines
 
 
 def _cells(cells: list[str]) -> str:

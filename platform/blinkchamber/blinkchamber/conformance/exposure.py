@@ -58,7 +58,8 @@ def inside(target: Target, instance: Instance, command: list[str]) -> str:
 
 
 TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
-# The scripts of an inspection. They separate their three sections with the byte 2, and processes with the byte 1.
+# The shell scripts of an inspection print three sections, separated by the byte 2: the files in $SECRETS, "token" if
+# there is one, and the environments. Each environment begins with the byte 1, its folder in /proc, and a zero byte.
 LIST_SECRETS = (
     f'[ ! -e "$SECRETS" ] || ls "$SECRETS" || exit; printf "\\002"; [ ! -e {TOKEN} ] || echo token; printf "\\002";'
 )
@@ -100,15 +101,20 @@ def has_token(target: Any, instance: Instance) -> bool:
 def _inspected(target: Any, instance: Instance) -> Inspection:
     local = target.kind == "local"
     script = LIST_SECRETS if local else LIST_SECRETS + ENVIRONMENTS
-    handed, token, dump = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
-    if local:
+    file_names, token, dump = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
+    if local:  # the processes are on this machine, so we read their environments directly
         environments = dict(filter(None, map(_environment, target.processes(instance))))
     else:
-        parts = [text.partition("\0") for text in dump.split("\1")]
-        environments = {process: environment.encode() for process, _, environment in parts if environment}
-        if "/proc/1" not in environments:  # the server; all others may belong to this inspection
-            environments = {}
-    return Inspection(environments, frozenset(handed.split()), bool(token))
+        environments = _environments_in(dump)
+    return Inspection(environments, frozenset(file_names.split()), bool(token))
+
+
+def _environments_in(dump: str) -> dict[str, bytes]:
+    """Parse the output of `ENVIRONMENTS`; empty if the server's own environment is missing."""
+    parts = [text.partition("\0") for text in dump.split("\1")]
+    environments = {process: environment.encode() for process, _, environment in parts if environment}
+    # Process 1 is the server. Without it, we may have read only the inspection's own processes.
+    return environments if "/proc/1" in environments else {}
 
 
 def component_parameters(components: Iterable[str]) -> list[Any]:
@@ -117,6 +123,7 @@ def component_parameters(components: Iterable[str]) -> list[Any]:
 
 
 def _environment(pid: int) -> tuple[str, bytes] | None:
+    """Return a local process's pid and name, and its environment; None if it cannot be read."""
     place = Path("/proc", str(pid))
     try:
         return f"{pid} {(place / 'comm').read_text().strip()}", (place / "environ").read_bytes()
@@ -157,13 +164,16 @@ def _forms_of(files: dict[str, bytes]) -> dict[bytes, str]:
 
 
 def _secrets(files: dict[str, bytes]) -> Iterable[tuple[str, bytes]]:
+    """Yield each secret in these files, with its file's name."""
     for name, content in files.items():
         if name == "init.json":  # the output of `vault operator init`, which contains the key shares
             answer = json.loads(content)
             for kind in ("recovery_keys", "recovery_keys_base64", "keys", "keys_base64"):
                 yield from ((name, share.encode()) for share in answer.get(kind) or [])
-        elif not name.endswith("done"):  # records when Vault was set up, and is not secret
-            yield name, content.strip() if name != "seal-key" else content
+        elif name == "seal-key":  # binary, so it may begin or end with bytes that look like white space
+            yield name, content
+        elif not name.endswith("done"):  # such a file only records when Vault was set up
+            yield name, content.strip()
 
 
 def named_in(content: bytes, secrets: dict[bytes, str]) -> list[str]:

@@ -69,11 +69,12 @@ def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
     if isinstance(target, ReleaseTarget) and role in APPLICATIONS:
         vaults_role, namespace, account = APPLICATIONS[role]
         return "kubernetes", {"role": vaults_role, "jwt": target.account_token(namespace, account)}
-    return "approle", {f"{half}_id": target.secret(f"{role}-{half}-id") for half in ("role", "secret")}
+    return "approle", {"role_id": target.secret(f"{role}-role-id"), "secret_id": target.secret(f"{role}-secret-id")}
 
 
 UP_WITHIN_S = 90.0
 AUTOMATIC = "VAULT_AUTO_UNSEAL"
+"""The variable that tells Vault's start script whether to unseal the server automatically."""
 
 
 @contextmanager
@@ -83,38 +84,45 @@ def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_it
     It shares only the platform's seal key, so that it can read the platform's snapshots.
     """
     namespace = f"{names.NAMESPACE}-fresh-{secrets.token_hex(3)}"
-    applier, objects = Applier(api), _objects(api, namespace, settings, unseals_itself)
+    applier = Applier(api)
+    objects = _objects(api, namespace, settings, unseals_itself)
     try:
         applier.apply(objects)
         where = (namespace, "vault-0")
         _until_it_answers(kubectl, where)
         yield where
     finally:
-        applier.remove(objects[:1])
+        applier.remove(objects[:1])  # the namespace
 
 
 def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
-    known = len(kubectl.done)
+    namespace, pod = where
+    commands_before = len(kubectl.done)
 
     def answers() -> bool:
-        return "Seal Type" in kubectl.tried("exec", "-n", where[0], where[1], "--", "vault", "status").stdout
+        return "Seal Type" in kubectl.tried("exec", "-n", namespace, pod, "--", "vault", "status").stdout
 
     try:
-        require(answers, UP_WITHIN_S, f"the fresh Vault in {where[0]} answers", every=0.5)
+        require(answers, UP_WITHIN_S, f"the fresh Vault in {namespace} answers", every=0.5)
     finally:
-        del kubectl.done[known:]  # these checks are not part of the procedure
+        del kubectl.done[commands_before:]  # a test reports its commands, and these checks are not among them
 
 
 def _objects(api: Api, namespace: str, settings: dict[str, Any], unseals_itself: bool) -> list[Json]:
     """Return the objects to create. The namespace comes first, because deleting it deletes the others."""
-    server, files = _rendered(settings, unseals_itself)
+    stateful_set, config_map = _rendered(settings, unseals_itself)
     objects: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
     for name, keys in ((chart_names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
         values = api.secret("blinkchamber", name)
         data = {key: base64.b64encode(values[key]).decode() for key in keys}
         objects.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
-    objects.append({**files, "metadata": _named(files["metadata"]["name"], namespace)})
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": _named("vault-0", namespace), "spec": _standalone_pod(server)}
+    objects.append({**config_map, "metadata": _named(config_map["metadata"]["name"], namespace)})
+    pod = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": _named("vault-0", namespace),
+        "spec": _standalone_pod(stateful_set),
+    }
     return [*objects, pod]
 
 
@@ -126,16 +134,16 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
 
 
-def _standalone_pod(server: Json) -> Json:
+def _standalone_pod(stateful_set: Json) -> Json:
     """Return the pod's specification without peers, service account and placement rules."""
-    spec: Json = copy.deepcopy(server["spec"]["template"]["spec"])
+    spec: Json = copy.deepcopy(stateful_set["spec"]["template"]["spec"])
     for key in ("affinity", "topologySpreadConstraints", "serviceAccountName"):
         spec.pop(key, None)
     spec["automountServiceAccountToken"] = False
     spec["volumes"].append({"name": "data", "emptyDir": {}})
     (container,) = spec["containers"]
     overrides = {"PEERS": "vault-0=$(ADDRESS)", "VAULT_ADDR": "https://$(ADDRESS):8200", "VAULT_TLS_SERVER_NAME": HOST}
-    # append them: the list's first two variables define ADDRESS, which must come before its use
+    # Kubernetes expands $(ADDRESS) only after the variable's definition, so the overrides go last.
     container["env"] = [one for one in container["env"] if one["name"] not in overrides]
     container["env"] += [{"name": name, "value": value} for name, value in overrides.items()]
     return spec

@@ -1,4 +1,9 @@
-"""Runs test files on a live platform, one verdict per test, and controls who may use a platform at the same time."""
+"""Runs test files on a live platform, one verdict per test, and controls who may use a platform at the same time.
+
+This is the code behind the commands `conformance`, `soak` and `procedures`. For a platform in a cluster, the first
+two start a pod there, which runs the same command. The procedures are the kubectl commands from the document of the
+production platform's owner.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +67,7 @@ AGAIN = ("--reruns=1", "--reruns-delay=10")
 """Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
 _REASONS_SHOWN = 4
 PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
-"""The findings run first, because they take longest and one of them would otherwise run alone at the end."""
+"""The test files. suites/findings comes first: its tests take longest, and would otherwise run alone at the end."""
 
 
 def run_conformance(
@@ -80,15 +85,19 @@ def run_conformance(
     `names` are folders of `suites/` (default: all). `into` is the folder of a chaos run whose report should include the
     verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
     """
-    chosen, workers = suites(names), WORKERS if workers is None else workers
+    chosen = suites(names)
+    if workers is None:
+        workers = WORKERS
     if cluster := cluster_life.selected_cluster(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
-        suite_results.remember(name, "conformance", None)
-        code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
-        for file in (folder / CONFORMANCE for folder in folders):
-            suite_results.remember(name, "conformance", file.parent)
-            if into and file.exists():
-                suite_results.store(into, suite_results.stored(file))
+        if confirm:
+            command.append("--confirm")
+        suite_results.remember(name, "conformance", None)  # `run --include` must not find an older result
+        code, folders = cluster.run(command, overrides, keep, progress)
+        for folder in folders:
+            suite_results.remember(name, "conformance", folder)
+            if into and (folder / CONFORMANCE).exists():
+                suite_results.store(into, suite_results.stored(folder / CONFORMANCE))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
@@ -97,7 +106,7 @@ def run_conformance(
         held.enter_context(shared(target))
         if target.kind == "kubernetes":  # only the cluster's lease excludes runs from other machines
             held.enter_context(target.hold())
-        return _try(target, "conformance", chosen, [f"-n{workers}", *(AGAIN if confirm else ())], into=into)
+        return _run_and_report(target, "conformance", chosen, [f"-n{workers}", *(AGAIN if confirm else ())], into=into)
 
 
 SOAKED = {"events": "eventrelay", "mails": "mail", "films": "videoapp"}
@@ -114,7 +123,8 @@ def run_soak(
     with running_platform(name, overrides, keep, progress) as target:
         again = " ".join(["chaosblink", *command, target.options]).rstrip()
         options = ["-n0", f"--soak={number}", f"--seed={seed}"]
-        return _try(target, "soak", [SUITES / SOAKED[what] / "test_soak.py"], options, again, mounted_secret_forms)
+        files = [SUITES / SOAKED[what] / "test_soak.py"]
+        return _run_and_report(target, "soak", files, options, command=again, secrets=mounted_secret_forms)
 
 
 def run_procedures(name: str, only: str) -> int:
@@ -124,11 +134,12 @@ def run_procedures(name: str, only: str) -> int:
     """
     if not cluster_life.selected_cluster(name):
         raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
-    suite_results.remember(name, "procedures", None)
-    cluster.program()
-    target, files = open_target(name), sorted((SUITES / "procedures").glob("test_*.py"))
+    suite_results.remember(name, "procedures", None)  # `run --include` must not find an older result
+    cluster.program()  # fails early without kubectl
+    target = open_target(name)
+    files = sorted((SUITES / "procedures").glob("test_*.py"))
     with shared(target), target.hold():
-        return _try(target, "procedures", files, ["-n0", "-k", only])
+        return _run_and_report(target, "procedures", files, ["-n0", "-k", only])
 
 
 def suites(names: tuple[str, ...] = ()) -> list[Path]:
@@ -140,7 +151,7 @@ def suites(names: tuple[str, ...] = ()) -> list[Path]:
     return [path for path in files if not names or path.parent.name in names]
 
 
-def _try(
+def _run_and_report(
     target: Target,
     kind: str,
     files: Iterable[Path],
@@ -154,7 +165,8 @@ def _try(
     `kind` names a new folder, `options` are pytest's. `command` repeats the tests [default: one for each]. `secrets`
     returns the texts that must not appear in a verdict.
     """
-    began, folder = time.monotonic(), into or run_folder.place(f"{target.kind}-{kind}")
+    began = time.monotonic()
+    folder = into or run_folder.place(f"{target.kind}-{kind}")
     if not into:
         run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing
@@ -180,8 +192,8 @@ def record(
 ) -> list[Verdict]:
     """Run test files, and store their verdicts in a run's folder."""
     listed = VerdictList()
-    # plugin.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
-    # that did not run are unknown.
+    # suites/plugin.py orders the tests, so xdist must not. Its `loadgroup` mode hangs when a dead worker is replaced,
+    # so none is replaced, and the tests that did not run count as unknown.
     shared_options = [
         f"--platform={target.name}",
         "--dist=loadgroup",
@@ -189,28 +201,33 @@ def record(
         "--max-worker-restart=0",
     ]
     code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
-    verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
+    verdicts = listed.verdicts(secrets(target), lambda test: command or _command_to_repeat(target, test))
     suite_results.store(folder, verdicts)
     _store_ending(folder, code, {verdict.verdict for verdict in verdicts})
     return verdicts
 
 
-def _store_ending(folder: Path, code: int, words: set[str]) -> None:
+def _store_ending(folder: Path, code: int, outcomes: set[str]) -> None:
     """Fail the run if pytest was interrupted, or if it failed or passed nothing and no verdict says so."""
-    ending = "suites-end", "The suites come to their end, and a test passes", f"pytest ended with exit code {code}"
+    failure_id = "suites-end"
+    ending = failure_id, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}"
+    went_wrong = code != 0 or "pass" not in outcomes
+    verdicts_show_it = "fail" in outcomes or "unknown" in outcomes
     if code == INTERRUPTED:
         circumstances.fail(folder, circumstances.RunFailure(*ending, code=130))
-    elif (code or "pass" not in words) and not words & {"fail", "unknown"}:
+    elif went_wrong and not verdicts_show_it:
         circumstances.fail(folder, circumstances.RunFailure(*ending))
     else:
-        circumstances.clear(folder, ending[0])
+        circumstances.clear(folder, failure_id)
 
 
-def _again(target: Target, test: str) -> str:
+def _command_to_repeat(target: Target, test: str) -> str:
     """Return the command that repeats a test: alone in a local checkout, else with its whole suite."""
     if target.kind == "local" and IN_CHECKOUT:
         return by_pytest(test)
-    folder, name = Path(test.partition("::")[0]).parent.name, test.rpartition("::")[2].partition("[")[0]
+    # `test` looks like suites/vault/test_conformance.py::test_quorum[vault-0]
+    folder = Path(test.partition("::")[0]).parent.name
+    name = test.rpartition("::")[2].partition("[")[0]
     if folder == "procedures":
         return f"chaosblink procedures {target.options} -k {name}"
     return " ".join(f"chaosblink conformance {target.options} --suite {folder}".split())
@@ -223,15 +240,19 @@ def _print(verdicts: list[Verdict]) -> None:
         by_component.setdefault(each.promise.partition("/")[0], []).append(each)
     rows = []
     for component, members in by_component.items():
-        words = Counter(each.verdict for each in members)
-        rows.append((component, ", ".join(f"{count} {word}" for word, count in words.most_common())))
+        outcomes = Counter(each.verdict for each in members)
+        rows.append((component, ", ".join(f"{count} {word}" for word, count in outcomes.most_common())))
     for line in aligned(rows):
         click.echo(line)
     for component, members in by_component.items():
         for each in members:
             if each.verdict not in {"pass", "not run"} or each.facts_about(What.SECOND_ATTEMPT):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
-    skipped = [each for each in verdicts if each.verdict == "not run"]
+    _print_skipped([each for each in verdicts if each.verdict == "not run"])
+
+
+def _print_skipped(skipped: list[Verdict]) -> None:
+    """Print how many tests do not apply to this platform, and the main reasons why others were not run."""
     reasons_of_applicable = [each.why for each in skipped if not each.facts_about(What.DOES_NOT_APPLY)]
     if len(skipped) > len(reasons_of_applicable):
         click.echo(f"{len(skipped) - len(reasons_of_applicable)} tests are not for this platform; the report says why")

@@ -33,7 +33,7 @@ NOBODY = "127.64.255.254"
 def address() -> str:
     """Return a loopback address that no other process on this machine is likely to use."""
     number = secrets.randbelow(2**16 - 2) + 1
-    return f"127.{80 + os.getpid() % 40}.{number // 256}.{number % 256}"
+    return f"127.{80 + os.getpid() % 40}.{number // 256}.{number % 256}"  # parallel tests differ in the second octet
 
 
 class Process:
@@ -68,7 +68,9 @@ class ScratchVault:
     """One OpenBao server started by the platform's own start script; `token` is its root token once initialised."""
 
     def __init__(self, folder: Path, authority: Authority, name: str, place: str, seal_key: bytes) -> None:
-        self.name, self.address, self.token = name, place, ""
+        self.name = name
+        self.address = place
+        self.token = ""
         self.folder = folder / name
         for part in ("data", "secrets"):
             (self.folder / part).mkdir(mode=0o700, parents=True)
@@ -112,8 +114,9 @@ class ScratchVault:
         )
 
     def start_without_tls(self, token: str) -> ScratchVault:
-        """Start it with plain HTTP, like the document's listener; in memory, unsealed, with root token `token`."""
-        self._scheme, self.token = "http", token
+        """Start a development server with plain HTTP: in memory, unsealed, and with this root token."""
+        self._scheme = "http"
+        self.token = token
         command = [
             str(preflight.bao()),
             "server",
@@ -132,6 +135,7 @@ class ScratchVault:
         return self.ask("GET", "sys/seal-status").status_code == 200
 
     def _died(self) -> bool:
+        """Return False while the server runs; SystemError with the end of its log if it has ended."""
         assert self._process is not None
         if self._process.ended:
             raise SystemError(f"{self.name} ended: {self.log[-400:]}")
@@ -144,11 +148,15 @@ class ScratchVault:
 
     def initialise(self) -> dict[str, Any]:
         """Run `operator init` with a single share; with auto-unseal, also wait until the server leads."""
-        sealed_by_itself = self.ask("GET", "sys/seal-status").json()["type"] != "shamir"
-        kind = "recovery" if sealed_by_itself else "secret"
-        answer = self.ask("PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1}).raise_for_status().json()
+        has_auto_unseal = self.ask("GET", "sys/seal-status").json()["type"] != "shamir"
+        share_kind = "recovery" if has_auto_unseal else "secret"
+        answer = (
+            self.ask("PUT", "sys/init", {f"{share_kind}_shares": 1, f"{share_kind}_threshold": 1})
+            .raise_for_status()
+            .json()
+        )
         self.token = str(answer["root_token"])
-        if sealed_by_itself:
+        if has_auto_unseal:
             self.until_active()
         return dict(answer)
 

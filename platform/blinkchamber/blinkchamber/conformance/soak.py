@@ -37,7 +37,7 @@ KILLS = (
     "redis/master@1",
     "eventrelay/consumer",
 )
-"""The victims of one series of kills."""
+"""The victims of one series of kills, as component/role. `@1` is the first Redis master, which has the lists."""
 BATCH = 100
 """Events in one transaction."""
 KILL_TAKES_S = 12.0
@@ -73,8 +73,11 @@ class Writer(threading.Thread):
     def __init__(self, route: EventsRoute, events: int, seconds: float) -> None:
         super().__init__(name="events", daemon=True)
         self._options = options(route.address, route.port, route.user, route.database, route.password_file)
-        self._run, self._events, self._seconds = f"{time.time_ns():x}", events, seconds
-        self.written, self.stopping = 0, threading.Event()
+        self._run = f"{time.time_ns():x}"  # makes the ids unique
+        self._events = events
+        self._seconds = seconds
+        self.written = 0
+        self.stopping = threading.Event()
 
     @property
     def finished(self) -> bool:
@@ -83,13 +86,15 @@ class Writer(threading.Thread):
 
     def run(self) -> None:
         """Write until all is written or `stopping` is set."""
-        began, connection = time.monotonic(), None
+        began = time.monotonic()
+        connection = None
         while not (self.finished or self.stopping.is_set()):
             numbers = range(self.written, min(self.written + BATCH, self._events))
-            batch = [f"{self._run}-{n}" for n in numbers], [EVENT_TYPES[n % len(EVENT_TYPES)] for n in numbers]
+            ids = [f"{self._run}-{number}" for number in numbers]
+            types = [EVENT_TYPES[number % len(EVENT_TYPES)] for number in numbers]
             try:
                 connection = connection or psycopg.connect(**self._options, autocommit=True, prepare_threshold=None)
-                connection.execute(WRITE, batch)
+                connection.execute(WRITE, (ids, types))
             except (psycopg.Error, OSError):
                 if connection:
                     connection.close()
@@ -97,7 +102,8 @@ class Writer(threading.Thread):
                 self.stopping.wait(0.2)
                 continue
             self.written += len(numbers)
-            self.stopping.wait(began + self.written / self._events * self._seconds - time.monotonic())
+            next_batch_due = began + self.written / self._events * self._seconds
+            self.stopping.wait(next_batch_due - time.monotonic())
         if connection:
             connection.close()
 
@@ -124,7 +130,9 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
             writer.stopping.set()
             writer.join()
             rollback(target)
-    return Soaked(Round("soak", 1, Path(), {"component": "eventrelay"}, event_reads=reads), writer.written)
+    # The checkers judge a `Round`, so we make one that has only the reads.
+    recorded = Round("soak", 1, Path(), {"component": "eventrelay"}, event_reads=reads)
+    return Soaked(recorded, writer.written)
 
 
 def kill_in_turn(
@@ -132,7 +140,8 @@ def kill_in_turn(
 ) -> Iterator[str]:
     """Kill each of these in turn, and start again until `finished`; yield a line per kill.
 
-    Each kill waits until the last victim's component and the one `served` are redundant.
+    After each kill, wait until the victim's component is redundant again, and also `served`, the component under
+    test.
     """
     for number, victim in enumerate(itertools.cycle(kills)):
         if finished() and number >= len(kills):
@@ -146,7 +155,8 @@ def kill_in_turn(
 
 def _wait_until_redundant(target: Target, *names: str) -> float:
     """Return the seconds until these components are redundant; Timeout after 90 s."""
-    began, due = time.monotonic(), [components.of(target, name) for name in dict.fromkeys(names)]
-    what = f"{' and '.join(each.name for each in due)} redundant"
-    until(lambda: all(each.redundant().ok for each in due), REDUNDANT_WITHIN_S, what, every=0.3)
+    began = time.monotonic()
+    awaited = [components.of(target, name) for name in dict.fromkeys(names)]
+    what = f"{' and '.join(each.name for each in awaited)} redundant"
+    until(lambda: all(each.redundant().ok for each in awaited), REDUNDANT_WITHIN_S, what, every=0.3)
     return time.monotonic() - began

@@ -1,6 +1,9 @@
 """`chaosblink soak` for mails and films: sends thousands of them during a series of kills, and reads each one back.
 
 It uses the same clients and final reads as a round of an experiment.
+
+A path, such as `dovecot/fresh`, names one kind of client; a `PathSpec` adds its interval and its deadline in ms.
+Victims are written as component/role.
 """
 
 from __future__ import annotations
@@ -45,13 +48,13 @@ class SoakLoad:
 KINDS = {
     "mails": SoakLoad(
         PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE),
-        1,
-        ("postfix/any", "dovecot/any", "mailfront/any", "webmail/any", *LEADERS),
+        operations=1,
+        kills=("postfix/any", "dovecot/any", "mailfront/any", "webmail/any", *LEADERS),
     ),
     "films": SoakLoad(
         PathSpec("videoapp/upload", 50, LOGIN_DEADLINE),
-        CHUNKS,
-        ("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),
+        operations=CHUNKS,
+        kills=("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),
     ),
 }
 
@@ -69,7 +72,8 @@ def soak_clients(
 ) -> Sent:
     """Send `number` mails or films during all kills, in an order drawn from `seed`; the history is in `folder`."""
     chosen = KINDS[kind]
-    path, served = chosen.path.path, store_of(chosen.path.path)
+    path = chosen.path.path
+    served = store_of(path)  # the component that stores the mails or films
     if not components.of(target, served).instances():
         raise PlatformError(f"{served} is not deployed, so no {kind} can be sent")
     kills = list(chosen.kills)

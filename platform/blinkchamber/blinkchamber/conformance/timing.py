@@ -1,4 +1,8 @@
-"""Applies the rule for slow machines (docs/measuring.md) to a conformance test that judges a time."""
+"""Applies the rule for slow machines (docs/measuring.md) to a conformance test that judges a time.
+
+The rule: while the machine is measurably slow, a bound is extended. A wait that exceeds the plain bound but not the
+extended one neither passes nor fails.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +25,13 @@ SAMPLE_EVERY_S = 0.5
 @contextmanager
 def watched_machine() -> Iterator[Slowness]:
     """Measure the machine's speed during the block; read the result after it."""
-    slowness, ended, stolen = Slowness(), threading.Event(), machine.StealSampler()
+    slowness = Slowness()
+    ended = threading.Event()
+    stolen_time = machine.StealSampler()
 
     def watch() -> None:
         while not ended.wait(SAMPLE_EVERY_S):
-            for event in (machine.sample(), *(stolen.sample() if in_pod() else ())):
+            for event in (machine.sample(), *(stolen_time.sample() if in_pod() else ())):
                 slowness.add(event)
 
     thread = threading.Thread(target=watch, daemon=True)
@@ -39,11 +45,14 @@ def watched_machine() -> Iterator[Slowness]:
 
 def require_in_time(waits: list[Span], bound_ms: float, slowness: Slowness) -> None:
     """Fail if a wait (monotonic ns) exceeds the bound; end the test as not timed if slow stretches explain that."""
-    longest_ms, slow = max(end - start for start, end in waits) / 1e6, slowness.stretches()
+    longest_ms = max(end - start for start, end in waits) / 1e6
+    slow_stretches = slowness.stretches()
     if longest_ms <= bound_ms:
         return
     late = f"{longest_ms:.0f} ms, and {bound_ms:g} ms are allowed"
-    if any((end - start) / 1e6 > extended(bound_ms, covered(slow, start, end) / 1e6) for start, end in waits):
-        raise AssertionError(late)
+    for start, end in waits:
+        slow_ms = covered(slow_stretches, start, end) / 1e6
+        if (end - start) / 1e6 > extended(bound_ms, slow_ms):
+            raise AssertionError(late)
     worst = max(value for _, value in slowness.curve())
     pytest.skip(f"{NOT_TIMED}the machine was slow (work took up to {worst:.1f} times as long): {late}")

@@ -21,6 +21,7 @@ from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 ONLY_AGAIN = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
 LONGEST_CASE = 50
+"""The number of characters of a test's parameters that appear in its sentence."""
 
 
 class AboutTest(Wording):
@@ -36,17 +37,17 @@ class VerdictList:
     """Collects the reports of all workers; pass it to `pytest.main` as a plugin."""
 
     def __init__(self) -> None:
-        self._due: dict[str, None] = {}
+        self._collected: dict[str, None] = {}  # the ids of all collected tests
         self._reports: dict[str, list[pytest.TestReport]] = {}
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         """Record the collected tests when they run in this process."""
-        self._due |= dict.fromkeys(item.nodeid for item in session.items)
+        self._collected |= dict.fromkeys(item.nodeid for item in session.items)
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_node_collection_finished(self, ids: Iterable[str]) -> None:
         """Record the tests that an xdist worker has collected."""
-        self._due |= dict.fromkeys(ids)
+        self._collected |= dict.fromkeys(ids)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Record the report of a test's setup, call or teardown."""
@@ -57,7 +58,7 @@ class VerdictList:
 
         `command` returns the command that repeats a test.
         """
-        tests = sorted({*self._due, *self._reports})
+        tests = sorted({*self._collected, *self._reports})
         return [_verdict(test, self._reports.get(test, []), secrets, command) for test in tests]
 
 
@@ -69,31 +70,38 @@ def by_pytest(test: str) -> str:
 def _verdict(
     test: str, reports: list[pytest.TestReport], secrets: dict[bytes, str], command: Callable[[str], str]
 ) -> Verdict:
-    path, _, name = test.partition("@")[0].partition("::")
+    """Return the verdict of one test, from the reports of its setup, call and teardown."""
+    test_id = test.partition("@")[0]  # xdist appends `@group`
+    path, _, name = test_id.partition("::")
+    suite = path.split("/")[-2]
+    function = name.split("::")[-1]
     properties: dict[str, Any] = {}
     for report in reports:
         properties |= dict(report.user_properties)
-    word, why = _judge(reports)
-    what = What.DOES_NOT_APPLY if why.startswith(DOES_NOT_APPLY) else What.NOTE
-    if word == "pass" and any(report.outcome == "rerun" for report in reports):
-        what = What.SECOND_ATTEMPT
+    outcome, why = _judge(reports)
+    fact_kind = What.DOES_NOT_APPLY if why.startswith(DOES_NOT_APPLY) else What.NOTE
+    if outcome == "pass" and any(report.outcome == "rerun" for report in reports):
+        fact_kind = What.SECOND_ATTEMPT
+    # A test that passes can say what it has `found`.
     why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(properties.get("found", "")), secrets)
-    facts = [Fact(what, detail=why)] if why else []
-    facts += [Fact(kind, detail=str(properties[key])) for kind in AboutTest if (key := kind.name.lower()) in properties]
+    facts = [Fact(fact_kind, detail=why)] if why else []
+    for about in AboutTest:
+        if about.name.lower() in properties:
+            facts.append(Fact(about, detail=str(properties[about.name.lower()])))
     measured = properties.get("measured")
     return Verdict(
         experiment=SUITES,
-        promise=f"{path.split('/')[-2]}/{name.split('::')[-1].removeprefix('test_').replace('_', '-')}",
+        promise=f"{suite}/{function.removeprefix('test_').replace('_', '-')}",
         sentence=properties.get("sentence") or _name_in_words(name),
-        component=str(properties.get("component") or path.split("/")[-2]),
+        component=str(properties.get("component") or suite),
         bound=properties.get("bound"),
         configured_bound=None,
         unit=str(properties.get("unit", "")),
         measured=Measured() if measured is None else Measured([measured], median=measured, max=measured, n=1),
-        verdict=word,
+        verdict=outcome,
         why=why,
         evidence=[CONFORMANCE],
-        reproduce=command(test.partition("@")[0]),
+        reproduce=command(test_id),
         seconds=round(sum(report.duration for report in reports), 3),
         facts=[fact.stored() for fact in facts],
     )
@@ -103,20 +111,20 @@ def _judge(reports: list[pytest.TestReport]) -> tuple[Judgement, str]:
     """Return verdict and reason; a failed setup or teardown says nothing about the platform and is unknown."""
     for report in reports:
         if report.failed:
-            return ("fail" if report.when == "call" else "unknown"), f"{_reason(report)}"
+            return ("fail" if report.when == "call" else "unknown"), _reason(report)
     for report in reports:
         if report.skipped:
             why = _reason(report)
             return ("not timed" if why.startswith(NOT_TIMED) else "not run"), why.removeprefix(NOT_TIMED)
     if not any(report.when == "call" and report.passed for report in reports):
         return "unknown", "the test did not report: its process died or the run was cut short"
-    first = next((report for report in reports if report.outcome == "rerun"), None)
-    return "pass", f"{ONLY_AGAIN}{_reason(first)}" if first else ""
+    first_failure = next((report for report in reports if report.outcome == "rerun"), None)
+    return "pass", (f"{ONLY_AGAIN}{_reason(first_failure)}" if first_failure else "")
 
 
 def _reason(report: pytest.TestReport) -> str:
     """Return the first lines of a test's reason for its failure or skip."""
-    if isinstance(report.longrepr, tuple):
+    if isinstance(report.longrepr, tuple):  # a skip: file, line and reason
         return str(report.longrepr[2]).removeprefix("Skipped: ")
     crash = getattr(report.longrepr, "reprcrash", None)
     text = str(crash.message if crash else report.longrepr or "no reason given")

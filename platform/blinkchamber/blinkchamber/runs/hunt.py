@@ -73,26 +73,38 @@ Attempts = Generator[Attempt, bool, None]
 """Yields attempts, and is told after each whether the old leader was replaced."""
 
 
-def through_stages(experiments: list[Experiment], chance: random.Random) -> Attempts:
+def through_stages(experiments: list[Experiment], rng: random.Random) -> Attempts:
     """Yield every experiment at each of its stages, and then the same again and again with random delays."""
-    first = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
+    undelayed = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
     for turn in itertools.count():
-        for attempt in chance.sample(first, len(first)):
-            yield replace(attempt, delay_s=round(chance.uniform(0, LATEST_S), 3)) if turn else attempt
+        for attempt in rng.sample(undelayed, len(undelayed)):
+            yield replace(attempt, delay_s=round(rng.uniform(0, LATEST_S), 3)) if turn else attempt
 
 
-def sweep(name: str, chance: random.Random) -> Attempts:
+def sweep(name: str, rng: random.Random) -> Attempts:
     """Narrow in on the length of a fault after which the old leader is replaced, then try lengths close to it."""
-    short, long = 0.0, 1.0
-    while not (yield Attempt(name, ELAPSED, long)):
-        if long == WITHIN_S:
-            raise PlatformError(f"the leader is not replaced even after {WITHIN_S:g} s: check its failover with `run`")
-        short, long = long, min(2 * long, WITHIN_S)
-    while long - short > PRECISION_S:
-        middle = round((short + long) / 2, 3)
-        short, long = (short, middle) if (yield Attempt(name, ELAPSED, middle)) else (middle, long)
+    # The leader survives a fault of `short_s` seconds, and is replaced after one of `long_s`.
+    # First double the length until the leader is replaced. The stage ELAPSED means: a time after the fault.
+    short_s, long_s = 0.0, 1.0
     while True:
-        yield Attempt(name, ELAPSED, round(min(max(0.0, long + chance.uniform(-LATEST_S, LATEST_S)), WITHIN_S), 3))
+        was_replaced = yield Attempt(name, ELAPSED, long_s)
+        if was_replaced:
+            break
+        if long_s == WITHIN_S:
+            raise PlatformError(f"the leader is not replaced even after {WITHIN_S:g} s: check its failover with `run`")
+        short_s = long_s
+        long_s = min(2 * long_s, WITHIN_S)
+    # Then bisect.
+    while long_s - short_s > PRECISION_S:
+        middle_s = round((short_s + long_s) / 2, 3)
+        was_replaced = yield Attempt(name, ELAPSED, middle_s)
+        if was_replaced:
+            long_s = middle_s
+        else:
+            short_s = middle_s
+    while True:
+        nearby_s = long_s + rng.uniform(-LATEST_S, LATEST_S)
+        yield Attempt(name, ELAPSED, round(min(max(0.0, nearby_s), WITHIN_S), 3))
 
 
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
@@ -115,17 +127,19 @@ def hunt(
     progress: Progress,
 ) -> int:
     """Hunt until no further round fits into the budget; return 1 if anything was found, else 0."""
-    deadline, options = time.monotonic() + budget_s, Options(seed=seed).settled()
-    experiments, chance = staged_experiments(store, progress), random.Random(options.seed)
+    deadline = time.monotonic() + budget_s
+    options = Options(seed=seed).settled()  # chooses a seed, if there is none
+    experiments = staged_experiments(store, progress)
+    rng = random.Random(options.seed)
     if cluster_life.selected_cluster(name):
         raise PlatformError(f"{NEEDS_LOCAL}: use --target local")
     outcomes: list[Outcome] = []
     with running_platform(name, overrides, keep, progress) as target:
         usable = _usable(experiments, target, sweeping, progress)
-        attempts = sweep(usable[0].name, chance) if sweeping else through_stages(usable, chance)
+        attempts = sweep(usable[0].name, rng) if sweeping else through_stages(usable, rng)
         progress(f"hunting in {store} for {budget_s:g} s, seed {options.seed}")
         try:
-            for outcome in _tried(target, attempts, chance, deadline):
+            for outcome in _run_attempts(target, attempts, rng, deadline):
                 outcomes.append(outcome)
                 progress(f"{outcome.attempt}: {_result(outcome)}")
         finally:
@@ -135,7 +149,8 @@ def hunt(
 
 def _usable(experiments: list[Experiment], target: Target, sweeping: bool, progress: Progress) -> list[Experiment]:
     """Return the experiments that can run here; a sweep needs one whose fault ends at the stage."""
-    usable, refused = [], resolver.on(target, experiments, Options()).refusals
+    usable = []
+    refused = resolver.on(target, experiments, Options()).refusals
     for each in experiments:
         if why := refused.get(each.name):
             progress(f"{each.name} is not run: {why}")
@@ -146,13 +161,18 @@ def _usable(experiments: list[Experiment], target: Target, sweeping: bool, progr
     return usable
 
 
-def _tried(target: Target, attempts: Attempts, chance: random.Random, deadline: float) -> Iterator[Outcome]:
-    """Make the first attempt, and others while the longest so far still fits. A round that does not end is the last."""
-    attempt, longest, folder = next(attempts), 0.0, run_folder.place("hunt")
+def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadline: float) -> Iterator[Outcome]:
+    """Run attempts and yield their outcomes, as long as the longest round so far would end before the deadline.
+
+    The first one always runs. A round that leaves no leader is the last.
+    """
+    attempt = next(attempts)
+    longest = 0.0
+    folder = run_folder.place("hunt")
     try:
         for number in itertools.count(1):
             began = time.monotonic()
-            outcome = _try(target, attempt, chance.randrange(10**6), folder / f"{number:02d}-{attempt.experiment}")
+            outcome = _run_attempt(target, attempt, rng.randrange(10**6), folder / f"{number:02d}-{attempt.experiment}")
             yield outcome
             longest = max(longest, time.monotonic() - began)
             if outcome.replaced is None or time.monotonic() + longest > deadline:
@@ -162,7 +182,7 @@ def _tried(target: Target, attempts: Attempts, chance: random.Random, deadline: 
         run_folder.begun(folder)
 
 
-def _try(target: Target, attempt: Attempt, seed: int, folder: Path) -> Outcome:
+def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> Outcome:
     """Run one round. Its folder stays, with a report, only if it has found something."""
     variables = (f"stage={attempt.stage}", f"delay={attempt.delay_s:g}")
     options = Options((attempt.experiment,), only_round=1, seed=seed, variables=variables)
@@ -170,9 +190,13 @@ def _try(target: Target, attempt: Attempt, seed: int, folder: Path) -> Outcome:
         verdicts = session.recording(attempt.experiment).verdicts
     recorded = read_run(folder).experiments[0].rounds[0]
     leaders = [read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADERS]
-    replaced = recorded.settings["victims"][0] not in leaders if leaders else None
+    old_leader = recorded.settings["victims"][0] if leaders else None
+    replaced = old_leader not in leaders if leaders else None
     outcome = Outcome(attempt, verdicts, replaced, folder)
-    publish(folder) if outcome.finds else shutil.rmtree(folder)
+    if outcome.finds:
+        publish(folder)
+    else:
+        shutil.rmtree(folder)
     return outcome
 
 

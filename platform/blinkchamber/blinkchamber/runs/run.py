@@ -1,4 +1,8 @@
-"""`chaosblink run` on BlinkChamber: here or in a cluster, on a platform that is up or is brought up for the run."""
+"""`chaosblink run` on BlinkChamber: here or in a cluster, on a platform that is up or is brought up for the run.
+
+For a cluster, this process starts the same command in a pod and downloads its folder. In that pod, the platform
+counts as local.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,8 @@ def run(
     compare with. `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands
     whose latest results join the report.
     """
-    options, earlier = options.settled(), earlier or Earlier()
+    options = options.settled()  # chooses a seed, if there is none
+    earlier = earlier or Earlier()
     check_options(options, earlier)
     if include and options.find_load:
         raise PlatformError("--find-load makes several runs: leave out --include")
@@ -49,11 +54,14 @@ def run(
         raise PlatformError("--include needs a cluster: on a local platform, use --conformance")
     chosen = resolver.choose(options, complain=progress).experiments
     if cluster := cluster_life.selected_cluster(name):
+        # A storm is a random series of faults, and counts as one experiment.
         if options.storm and (why := resolver.in_place("kubernetes", chosen).get(chosen[0].name)):
             raise PlatformError(f"{why}: use --target local")
         results = suite_results.latest(name, include)
-        for command in (command for command, folder in results.items() if not folder):
-            progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
+        for command, folder in results.items():
+            if not folder:
+                progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
+        # With results to include, we print the summary here, and the pod must not print its own.
         os.environ[SUMMARY_FOLLOWS] = "1" if results else ""
         try:
             code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
@@ -61,12 +69,13 @@ def run(
             del os.environ[SUMMARY_FOLLOWS]
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
-        return brought_back(code, folders, earlier)
-    if options.experiments and options.needs_all and not names.in_pod():
+        return brought_back(code, folders, earlier)  # writes the reports of the downloaded folders
+    named_ones_must_run = options.experiments and options.needs_all
+    if named_ones_must_run and not names.in_pod():
         _refuse_cluster_experiments(chosen)
     with running_platform(name, overrides, keep, progress) as target:
         last_step = partial(afterwards, target) if afterwards else None
-        return on(target, chosen, options, progress, earlier, afterwards=last_step)
+        return on(target, chosen, options, progress, earlier, afterwards=last_step)  # runs the experiments
 
 
 def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
@@ -78,7 +87,7 @@ def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
 
 def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: Earlier, progress: Progress) -> int:
     """Write the report of a cluster's run again with these results, print it, and return its exit code."""
-    first, *repeats = sorted(folders)
+    first, *repeats = sorted(folders)  # --confirm repeats failed experiments in a second folder
     progress(f"adding {' and '.join(results)} to the report")
     suite_results.move_into(first, results)
     publish(first, earlier)
@@ -90,6 +99,7 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
 
 def _command(chosen: list[Experiment], options: Options) -> list[str]:
     """Return the command for the same run in a pod, whose image has only the shipped experiments."""
+    # An experiment's `argument` differs from its name if the user has given the path of a file.
     if absent := [each.argument for each in chosen if each.argument != each.name]:
         raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
     named = tuple(each.name for each in chosen) if options.experiments else ()

@@ -1,6 +1,8 @@
-"""Stores the suites' verdicts in a run's folder, and hands those of a cluster on to its next chaos run.
+"""Stores the conformance tests' verdicts in a run's folder, and hands those of a cluster on to its next chaos run.
 
-In a cluster, the suites need other accounts than a run, so each has a command and a folder of its own.
+In a cluster, `conformance` and `procedures` need other accounts than a chaos run, so each is a command with a folder
+of its own. A symbolic link remembers the latest one for `run --include`. `name` is the platform's, and a verdict's
+`promise` is the id of its test.
 """
 
 from __future__ import annotations
@@ -34,13 +36,13 @@ def stored(file: Path) -> list[Verdict]:
 
 def store(folder: Path, verdicts: list[Verdict]) -> None:
     """Add verdicts to those in a folder. An earlier failure stays, and a skipped test replaces nothing."""
-    judged = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
-    kept = [each for each in stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in judged]
+    new_outcomes = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
+    kept = [each for each in stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in new_outcomes]
     for each in kept:
-        if each.verdict == "fail" and judged.get(each.promise) != "fail":
+        if each.verdict == "fail" and new_outcomes.get(each.promise) != "fail":
             click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
-    taken = {each.promise for each in kept}
-    together = [*kept, *(each for each in verdicts if each.promise not in taken)]
+    kept_ids = {each.promise for each in kept}
+    together = [*kept, *(each for each in verdicts if each.promise not in kept_ids)]
     write(folder / CONFORMANCE, together)
 
 

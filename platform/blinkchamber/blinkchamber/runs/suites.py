@@ -1,6 +1,8 @@
 """Runs the test files in suites/ with pytest, in this process and whatever the caller's pytest settings are.
 
 After a run's experiments, the engine calls `try_own` (entry point `chaosblink.suites`) with the run as `session`.
+
+A promise is a guarantee that the run has judged for an experiment, and a round is one injection of its fault.
 """
 
 from __future__ import annotations
@@ -40,15 +42,17 @@ class _Run:
     """A pytest plugin that tells Ctrl-C from an exit by the tests, and gives the current run to fixtures."""
 
     def __init__(self, session: object) -> None:
-        self._session, self.interrupted = session, False
+        self._session = session
+        self.interrupted = False
 
     def pytest_configure(self, config: pytest.Config) -> None:
         """Called by pytest before it collects anything."""
         if self._session:
-            config.stash[SESSION] = vars(config)[UNDER_WAY] = self._session
+            config.stash[SESSION] = self._session
+            vars(config)[UNDER_WAY] = self._session
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Called by pytest for both: its own exit code is 2 for either."""
+        """Note whether it was Ctrl-C: pytest also calls this for `pytest.exit`, and has exit code 2 for both."""
         self.interrupted = isinstance(excinfo.value, KeyboardInterrupt)
 
 
@@ -90,7 +94,7 @@ def _failover_files(session: Any) -> list[Path]:
 
 
 def _tie_to_promises(session: Any) -> None:
-    """Mark our tests that repeat a broken promise, so that a known failure need not be listed twice."""
+    """Mark those of our failed tests whose experiment has broken a promise, so that a failure is listed only once."""
     files = [file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"fail", "unknown"}]
     results = own_tests.read(session.folder)
     tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
@@ -101,8 +105,6 @@ def _tie_to_promises(session: Any) -> None:
 
 def _verdicts(session: Any, experiment: str) -> set[str]:
     """Return the verdicts on an experiment's promises; none if the run lacks it."""
-    return (
-        {each.verdict for each in session.recording(experiment).verdicts}
-        if experiment in session.experiments
-        else set()
-    )
+    if experiment not in session.experiments:
+        return set()
+    return {each.verdict for each in session.recording(experiment).verdicts}
