@@ -28,7 +28,7 @@ def test_settings_of_other_versions_of_redis(version, settings, names):
 
 def test_only_a_foreign_module_is_named():
     info = {"modules": [{"name": "ReJSON"}, {"name": "raft"}]}
-    assert list(understood._states_of("r1", info)) == [NotUnderstood("module raft", "r1")]
+    assert list(understood._unusual_states("r1", info)) == [NotUnderstood("module raft", "r1")]
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_only_a_foreign_module_is_named():
 def test_a_name_that_may_vanish_with_its_server(watched, followed, place, kinds):
     servers = SimpleNamespace(parts={"redis": SimpleNamespace(written={place: []})})
     views = {"s1": View({"ip": watched}, [{"ip": "10.0.0.2", "master-host": followed}])}
-    assert [type(each) for each in understood._names(servers, views, {})] == kinds
+    assert [type(each) for each in understood._dependence_on_dns(servers, views, {})] == kinds
 
 
 @pytest.mark.parametrize(

@@ -76,22 +76,18 @@ CHART_SUPPORT = ChartSupport(repairs=_repairs)
 )
 def database(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
+        unreadable_files = (value.origin for value in container.files.values() if value.text is None)
+        has_proxy = any(other.is_in_front for other in container.workload.all_containers)
         if _DATABASE.search(container.everything):
             yield HOLDS
-        elif source := container.unseen or next(
-            (value.origin for value in container.files.values() if value.text is None), ""
-        ):
+        elif source := container.unseen or next(unreadable_files, ""):
             yield Undecided(f"{container} may get its database from {source}")
-        elif any(
-            other_container.is_in_front for other_container in container.workload.all_containers
-        ) or "/vault/secrets" in " ".join(container.words):
+        elif has_proxy or "/vault/secrets" in " ".join(container.words):
             yield Undecided(f"{container} may get its database from another container")
         else:
             hook = container.workload.object
-            own = [
-                container for container in release.of_kind("postgresql") if comes_after(container.workload.object, hook)
-            ]
-            too_early = f", and as a pre-install hook it runs before {own[0]} exists" if own else ""
+            later = [server for server in release.of_kind("postgresql") if comes_after(server.workload.object, hook)]
+            too_early = f", and as a pre-install hook it runs before {later[0]} exists" if later else ""
             yield Violation(f"{container} has no database setting{too_early}")
 
 
@@ -106,6 +102,7 @@ def database(release: ChartRelease) -> ChartFindings:
 def masterkey(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
         if (key := container.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
+            # For a literal variable, the workload is at fault. Otherwise it is the Secret that the message names.
             at = container.workload.object if key.origin.startswith("the variable") else None
             yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes", at=at)
 
@@ -121,7 +118,8 @@ def masterkey(release: ChartRelease) -> ChartFindings:
 )
 def replicas(release: ChartRelease) -> ChartFindings:
     for container in release.of_kind("identity"):
-        workload, values = container.workload, release.repair(container.workload, "identity-replicas")
+        workload = container.workload
+        values = release.repair(workload, "identity-replicas")
         yield HOLDS
         if workload.replicas == 1:
             yield Violation(f"{container} has one pod", values=values)

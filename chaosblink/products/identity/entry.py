@@ -1,7 +1,7 @@
 """The keys for an OpenID provider in a platform file, the YAML in which the user describes their servers.
 
 Our clients log test users in during a fault. By default they use the password grant. ZITADEL has none, so there they
-use its session API or its login forms, which need further values in the account.
+use its session API or its login forms, which need further values in the *account*, the entry's list of secrets.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class IdentityEntry(Entry):
 
     @classmethod
     def needed(cls, values: Values) -> tuple[str, ...]:
-        """Add what the entry's way to log in needs."""
+        """Return the account's values that the chosen way to log in needs."""
         if values.get("login") == "forms":
             return (*cls.account, "redirect_uri")
         if any(name in values for name in (*LOGIN, ZITADEL[0])):
@@ -53,7 +53,7 @@ class IdentityEntry(Entry):
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
-        """Add the whole account as one file, which the logins and Locust read."""
+        """Return our clients' settings and secrets, with the whole account as one further JSON file."""
         settings, secrets = super().for_clients(values, host)
         account = secrets | {name: values[name] for name in LOGIN if name in values}
         return settings, secrets | {"account": json.dumps(account)}

@@ -1,7 +1,7 @@
 """A complete login as a browser and a login page perform it, described without any I/O.
 
-`login()` is a generator: it yields a `Request`, is sent the `Response`, and returns `Tokens`; the caller (the asyncio
-prober, a Locust user, a probe) provides the HTTP client. Sources: ZITADEL's "Build your own login UI" with the session
+`login()` is a generator: it yields a `Request`, is sent the `Response`, and returns `Tokens`; the caller (our asyncio
+client or a Locust user) provides the HTTP client. Sources: ZITADEL's "Build your own login UI" with the session
 API v2, RFC 6749 (code), RFC 7636 (PKCE), OpenID Connect Core 1.0 section 3.1.3.7 (checks on an id_token).
 """
 
@@ -114,7 +114,9 @@ class Authorization:
     """The application's part of one login: it sends the user off, and exchanges the code with which they return."""
 
     def __init__(self, person: Person) -> None:
-        self._person, self._verifier, self._state = person, secrets.token_urlsafe(48), secrets.token_urlsafe(16)
+        self._person = person
+        self._verifier = secrets.token_urlsafe(48)
+        self._state = secrets.token_urlsafe(16)
 
     def request(self, headers: dict[str, str] | None = None) -> Request:
         """Return the authorization request."""
@@ -154,8 +156,10 @@ def login(person: Person, earlier: Tokens | None = None, opened: Opened = lambda
     """
     authorization = Authorization(person)
     auth_request = yield from _authorize(person, authorization)
-    session = earlier.session if earlier else (yield from _session(person, opened))
-    answer = yield _json(person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session})
+    session = earlier.session if earlier else (yield from _create_session(person, opened))
+    answer = yield _session_api_request(
+        person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session}
+    )
     tokens = yield from authorization.finish(value_of("callback", answer, "callbackUrl"))
     return replace(tokens, session=session, way=PAGE if person.page_at else SESSION_API)
 
@@ -168,7 +172,7 @@ def userinfo(tokens: Tokens) -> Request:
 def check_password(person: Person, session_id: str) -> Request:
     """Return the password check that a login page makes at login and before sensitive actions."""
     password = {"checks": {"password": {"password": person.password}}}
-    return _json(person, "password", "PATCH", f"/v2/sessions/{session_id}", password)
+    return _session_api_request(person, "password", "PATCH", f"/v2/sessions/{session_id}", password)
 
 
 def check(step: str, answer: Response) -> None:
@@ -194,11 +198,11 @@ def _authorize(person: Person, authorization: Authorization) -> Generator[Reques
     if not query.get("authRequest"):
         raise LoginFailed("authorize:no-auth-request", _error_in(address))
     if person.page_at:
-        yield from _page(person, address)
+        yield from _load_login_page(person, address)
     return query["authRequest"][0]
 
 
-def _page(person: Person, address: str) -> Generator[Request, Response, None]:
+def _load_login_page(person: Person, address: str) -> Generator[Request, Response, None]:
     """Load the first form of login v2. Only a browser can submit it."""
     for _ in range(_MOST_REDIRECTS):
         target = urlsplit(address)._replace(scheme="", netloc="").geturl()
@@ -213,17 +217,17 @@ def _error_in(address: str) -> str:
     return quotes.in_fields(dict(parse_qsl(urlsplit(address).query)))
 
 
-def _session(person: Person, opened: Opened) -> Generator[Request, Response, dict[str, str]]:
+def _create_session(person: Person, opened: Opened) -> Generator[Request, Response, dict[str, str]]:
     """Create a session, check the password, and return the session's id and token."""
     user = {"checks": {"user": {"loginName": person.login_name}}}
     lifetime = {"lifetime": f"{person.session_s}s"} if person.session_s else {}
-    answer = yield _json(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
-    identity = value_of("session", answer, "sessionId")
-    opened(_json(person, "logout", "DELETE", f"/v2/sessions/{identity}", {}))
-    answer = yield check_password(person, identity)
+    answer = yield _session_api_request(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
+    session_id = value_of("session", answer, "sessionId")
+    opened(_session_api_request(person, "logout", "DELETE", f"/v2/sessions/{session_id}", {}))
+    answer = yield check_password(person, session_id)
     if answer.status == 400 and ABOUT_THE_PASSWORD.search(message := quotes.reason(answer.body)):
         raise WrongPassword("password:400", message)
-    return {"sessionId": identity, "sessionToken": value_of("password", answer, "sessionToken")}
+    return {"sessionId": session_id, "sessionToken": value_of("password", answer, "sessionToken")}
 
 
 def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Response, Tokens]:
@@ -237,8 +241,9 @@ def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Re
     }
     headers = FORM | basic(person.client_id, person.client_secret) if person.client_secret else FORM
     answer = yield Request("token", "POST", "/oauth/v2/token", headers, urlencode(form).encode())
-    access, identity = value_of("token", answer, "access_token"), value_of("token", answer, "id_token")
-    tokens = Tokens(access, identity, lasts_s=lasts_s(answer))
+    access_token = value_of("token", answer, "access_token")
+    id_token = value_of("token", answer, "id_token")
+    tokens = Tokens(access_token, id_token, lasts_s=lasts_s(answer))
     if "offline_access" in person.scope.split():
         tokens = replace(tokens, refresh_token=value_of("token", answer, "refresh_token"))
     audience = _claims("token", tokens.id_token).get("aud")
@@ -259,7 +264,7 @@ def lasts_s(granted: Response) -> float:
     return float(seconds) if seconds.replace(".", "", 1).isdecimal() else 0
 
 
-def _json(person: Person, step: str, method: str, target: str, body: dict[str, Any]) -> Request:
+def _session_api_request(person: Person, step: str, method: str, target: str, body: dict[str, Any]) -> Request:
     headers = {"authorization": f"Bearer {person.login_client_token}", "content-type": "application/json"}
     return Request(step, method, target, headers, json.dumps(body).encode())
 

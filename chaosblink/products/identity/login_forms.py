@@ -1,7 +1,7 @@
 """A login through the HTML forms of ZITADEL's login v1, as a browser does it.
 
 Like `login.py`, it does no I/O: `login` is a generator that yields each `Request`, is sent the `Response`, and returns
-the tokens.
+the tokens. A request's `step` names it in errors. `opened` is called with the request that would end the new session.
 """
 
 from __future__ import annotations
@@ -45,7 +45,10 @@ class Page(HTMLParser):
 
     def __init__(self, body: bytes) -> None:
         super().__init__()
-        self.form, self.texts, self._reading = Form(), {"heading": "", "error": ""}, ""
+        self.form = Form()
+        self.texts = {"heading": "", "error": ""}
+        self._reading = ""
+        """The key of `texts` whose element is open; empty outside of them."""
         self.feed(body.decode(errors="replace").partition("</form>")[0])
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
@@ -117,7 +120,8 @@ def _through_the_pages(
             request = _filled_in(person, step, answer, filled)
         if request.step == "password":
             opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
-        step, answer = request.step, (yield from browser.send(request))
+        step = request.step
+        answer = yield from browser.send(request)
         check_available(step, answer)
     raise LoginFailed("forms:endless")
 
@@ -126,10 +130,12 @@ def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) ->
     """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
     page = Page(answer.body)
     if message := page.texts["error"]:
-        kind = WrongPassword if step == "password" and ABOUT_THE_PASSWORD.search(message) else LoginFailed
-        raise kind(f"{step}:refused", message)
+        is_wrong_password = step == "password" and ABOUT_THE_PASSWORD.search(message)
+        error_class = WrongPassword if is_wrong_password else LoginFailed
+        raise error_class(f"{step}:refused", message)
     check(step, answer)
-    form, entries = page.form, {"password": person.password, "skip": "true", "loginName": person.login_name}
+    form = page.form
+    entries = {"password": person.password, "skip": "true", "loginName": person.login_name}  # the first that fits
     if "id" in form.hidden and not form.fields - {""}:  # the last page of a native application's login
         return Request("forms", "GET", f"{urlsplit(form.action).path}?{urlencode({'id': form.hidden['id']})}")
     name = next((name for name in entries if name in form.fields), "")
@@ -137,7 +143,8 @@ def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) ->
         raise LoginFailed("forms:another-step", page.texts["heading"])
     filled.add(name)
     body = urlencode(form.hidden | {name: entries[name]}).encode()
-    return Request({"loginName": "name"}.get(name, name), "POST", _on_this_server(form.action), FORM, body)
+    next_step = "name" if name == "loginName" else name
+    return Request(next_step, "POST", _on_this_server(form.action), FORM, body)
 
 
 def _on_this_server(address: str) -> str:

@@ -33,7 +33,10 @@ class OpenLogin:
 
 
 class Ledger:
-    """The open logins and refused passwords of one file of accounts. Each change appends one line to a file."""
+    """The open logins and refused passwords of one file of accounts.
+
+    Each change appends one JSON line to a file. A line with a `user` opens a login, and one with only an `id` ends it.
+    """
 
     def __init__(self, account_file: str) -> None:
         self._accounts = Path(account_file)
@@ -53,8 +56,9 @@ class Ledger:
     def remaining(self) -> list[OpenLogin]:
         """Return the open logins, except those of other clients that still run and will end them."""
         lines = self._lines()
-        running, last = _other_clients(lines), {line["id"]: line for line in lines}
-        left = [line for line in last.values() if "user" in line and line.get("pid") not in running]
+        running = _other_clients(lines)
+        latest = {line["id"]: line for line in lines}
+        left = [line for line in latest.values() if "user" in line and line.get("pid") not in running]
         return [OpenLogin(line["id"], _request(line["ending"])) for line in left]
 
     def most_beside(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
@@ -63,7 +67,8 @@ class Ledger:
         A provider with a limit of sessions would have ended `login` if that number reached the limit.
         """
         later: set[str] = set()
-        most, begun = 0, False
+        most = 0
+        begun = False
         for line in self._lines():
             if line["id"] == until.id:
                 break
@@ -85,10 +90,11 @@ class Ledger:
         """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out."""
         file = self._refusals(user)
         try:
-            count, since = len(set(file.read_text().split())), time.time() - file.stat().st_mtime
-            if count > len(PAUSES_S) or since < PAUSES_S[count - 1]:
+            count = len(set(file.read_text().split()))  # overlapping logins have written the same number
+            since_s = time.time() - file.stat().st_mtime
+            if count > len(PAUSES_S) or since_s < PAUSES_S[count - 1]:
                 raise LoginFailed("password:refused-before", "no further try, which could lock the user out")
-            os.utime(file)  # other logins wait for the answer to this one
+            os.utime(file)  # restarts the pause, so that other logins wait for the answer to this one
         except FileNotFoundError:
             return 0
         return count
@@ -106,7 +112,7 @@ class Ledger:
 
     def _lines(self) -> list[dict[str, Any]]:
         lines = self._file.read_text().splitlines(keepends=True) if self._file.exists() else []
-        return [json.loads(line) for line in lines if line.endswith("\n")]
+        return [json.loads(line) for line in lines if line.endswith("\n")]  # another process may still be writing
 
 
 def _other_clients(lines: list[dict[str, Any]]) -> set[int]:

@@ -22,14 +22,15 @@ from chaosblink.products.identity.route import LoginRoute
 
 
 class LoginPath:
-    """Logs the platform's seeded users in, one after the other. The engine calls `operate` for each attempt."""
+    """Logs in the users that our own test platform has created, in turn. The engine calls `operate` for each try."""
 
     op = "login"
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:  # noqa: ARG002
         """ValueError when the spec has no route to the identity."""
         self._route = LoginRoute.of(spec)
-        self._context, self._turns = self._route.trust(), turns(self._route.address)
+        self._context = self._route.trust()
+        self._turns = turns(self._route.address)
         self._people = itertools.cycle(people(self._route))
 
     async def open(self) -> None:
@@ -104,7 +105,7 @@ def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
 
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
-            attempt = Attempt("probe", 0, 0, within_s)
+            attempt = Attempt("probe", 0, 0, within_s)  # it is not recorded, so its times do not matter
             return await log_in(route, turns(route.address), route.trust(), people(route)[0], attempt)
 
     return asyncio.run(bounded())

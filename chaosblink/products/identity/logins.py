@@ -24,8 +24,9 @@ from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 FAILURES = (LoginFailed, aiohttp.ClientError, OSError, TimeoutError)
 WITHIN_S = 5.0
 """Seconds for a single login."""
-USUAL_COST, USUAL_HASH_MS = 12, 250.0
-"""The cost of bcrypt that is assumed if a platform states none, and its time. Each step doubles that."""
+USUAL_COST = 12
+USUAL_HASH_MS = 250.0
+"""The cost of bcrypt that is assumed if a platform states none, and its time. Each step of the cost doubles that."""
 
 
 class IdentityLogins(Logins):
@@ -35,7 +36,7 @@ class IdentityLogins(Logins):
 
     @staticmethod
     def client(spec: Spec, path: PathSpec) -> Path:
-        """Return the login prober."""
+        """Return the client that logs in again and again during a fault."""
         test_users = OpenIdRoute.find(spec)
         return openid.OpenIdPath(test_users) if test_users else LoginPath(spec, path)
 
@@ -54,6 +55,7 @@ class IdentityLogins(Logins):
         return round(USUAL_HASH_MS * 2.0 ** (int(settings.get(BCRYPT_COST, USUAL_COST)) - USUAL_COST), 1)
 
     def try_one(self) -> str:
+        """Log one user in, and return why that failed; empty if it worked."""
         try:
             if self._test_users:
                 asyncio.run(openid.OpenIdPath(self._test_users).try_each(WITHIN_S, most=1))
@@ -64,12 +66,15 @@ class IdentityLogins(Logins):
         return ""
 
     def try_all(self) -> tuple[list[str], dict[str, str]]:
+        """Log each test user in before a run. Return the problems, and what was learned about the way to log in."""
         return trial.logins(OpenIdRoute.of(self.spec))
 
     def warnings(self, seen: dict[str, str]) -> list[str]:
+        """Return warnings about the test users, given what `try_all` has learned."""
         return trial.too_few_users(OpenIdRoute.of(self.spec), seen)
 
     def open_sessions(self) -> str:
+        """Start the logins that must survive the fault, and return why that failed; empty if it worked."""
         try:
             self._sessions.begin()
         except FAILURES as error:
@@ -77,12 +82,15 @@ class IdentityLogins(Logins):
         return ""
 
     def use_sessions(self) -> tuple[list[Operation], str]:
+        """Use those logins after the fault. Return the result of each check, and the way in which they logged in."""
         return self._sessions.look_back(), self._sessions.way
 
     def end_remaining(self) -> list[str]:
+        """End the test users' open logins, and return a line about those that stay open."""
         return openid.end_remaining(self._test_users) if self._test_users else []
 
     def locust_environment(self) -> dict[str, str]:
+        """Return the variables from which Locust's users learn how to log in."""
         if test_users := self._test_users:
             return {
                 "LOGIN_ISSUER": test_users.issuer,

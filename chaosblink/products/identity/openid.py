@@ -68,11 +68,11 @@ REFUSED_GRANT = re.compile(f"^$|invalid_grant|{ABOUT_THE_PASSWORD.pattern}", re.
 def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
     """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
     configuration = yield Request("discovery", "GET", discovery(issuer))
-    token, userinfo = (
-        urlsplit(value_of("discovery", configuration, f"{name}_endpoint")) for name in ("token", "userinfo")
-    )
-    places = {"revoke_at": urlsplit(json.loads(configuration.body).get("revocation_endpoint") or "").path}
-    places |= {"token_at": token.path, "userinfo_at": userinfo.path}
+    token = urlsplit(value_of("discovery", configuration, "token_endpoint"))
+    userinfo = urlsplit(value_of("discovery", configuration, "userinfo_endpoint"))
+    revoke = urlsplit(json.loads(configuration.body).get("revocation_endpoint") or "")
+    # This grant has no session at the provider, so `Tokens.session` keeps the paths for later requests instead.
+    places = {"revoke_at": revoke.path, "token_at": token.path, "userinfo_at": userinfo.path}
     user = {key: account[key] for key in account.keys() & {"username", "password"}}
     granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
     if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.reason(granted.body)):
@@ -86,14 +86,16 @@ def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda
 def with_grant(step: str, before: Tokens, granted: Response) -> Tokens:
     """Return a login with the tokens of an answer; a refresh token stays unless the provider replaces it."""
     access = value_of(step, granted, "access_token")
-    fresh = json.loads(granted.body).get("refresh_token")
-    lasts = lasts_s(granted) if fresh or not before.refresh_token else 0
-    return replace(before, access_token=access, refresh_token=fresh or before.refresh_token, lasts_s=lasts)
+    new_refresh_token = json.loads(granted.body).get("refresh_token")
+    keeps_old_token = before.refresh_token and not new_refresh_token  # the answer does not say how long that lasts
+    lasts = 0 if keeps_old_token else lasts_s(granted)
+    return replace(before, access_token=access, refresh_token=new_refresh_token or before.refresh_token, lasts_s=lasts)
 
 
 def accounts(values: dict[str, str]) -> list[dict[str, str]]:
     """Return one account for each line of `username`; `password` has a line for each user, or is the same for all."""
-    users, passwords = values["username"].splitlines() or [""], values["password"].splitlines()
+    users = values["username"].splitlines() or [""]
+    passwords = values["password"].splitlines()
     if len(passwords) != len(users) or len(users) == 1:
         passwords = [values["password"]] * len(users)
     return [values | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
@@ -148,9 +150,8 @@ def guarded(ledger: Ledger, user: str, pending: Login) -> Login:
 
 def as_client(step: str, path: str, account: dict[str, str], **form: str) -> Request:
     """Return a request that the account's client sends."""
-    return Request(
-        step, "POST", path, FORM, urlencode({k: account[k] for k in account.keys() & CLIENT} | form).encode()
-    )
+    client = {key: account[key] for key in account.keys() & CLIENT}
+    return Request(step, "POST", path, FORM, urlencode(client | form).encode())
 
 
 def revocation(account: dict[str, str], tokens: Tokens) -> Request | None:
@@ -189,7 +190,8 @@ class OpenIdPath(LoginPath):
     """
 
     def __init__(self, route: OpenIdRoute) -> None:
-        self._provider, self.accounts = route, accounts(json.loads(secret(route.account_file)))
+        self._provider = route
+        self.accounts = accounts(json.loads(secret(route.account_file)))
         self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
         self._own_accounts = shared_out(self.accounts)[0]
         self._busy = dict.fromkeys(range(len(self._own_accounts)), 0)
@@ -206,14 +208,14 @@ class OpenIdPath(LoginPath):
         An idle user is preferred, because Keycloak's brute-force detection refuses overlapping logins of one user.
         """
         user = min(self._busy, key=self._busy.__getitem__)
-        self._busy[user] = self._busy.pop(user) + 1
+        self._busy[user] = self._busy.pop(user) + 1  # this also moves the user to the end
         try:
             await self.log_in_and_out(self._own_accounts[user], attempt)
         finally:
             self._busy[user] -= 1
 
     async def try_each(self, within_s: float, most: int | None = None) -> None:
-        """Log each user in, or `most` of those who have no watched session, one after the other."""
+        """Log each user in and out, one after the other. With `most`, take only so many of our own client's users."""
         try:
             for account in self._own_accounts[:most] if most else self.accounts:
                 await asyncio.wait_for(self.log_in_and_out(account, Attempt("check", 0, 0, 0)), within_s)
@@ -225,8 +227,10 @@ class OpenIdPath(LoginPath):
         if self._ending:
             self._ending.cancel()
             await asyncio.wait([self._ending])
-        used, self._to_end, self._ending = list(self._to_end), deque(), None
-        await self.end(used, REVOKE_WITHIN_S)
+        still_open = list(self._to_end)
+        self._to_end = deque()
+        self._ending = None
+        await self.end(still_open, REVOKE_WITHIN_S)
 
     async def log_in_and_out(self, account: dict[str, str], attempt: Attempt) -> None:
         """Log one user in, and end that login in the background."""
@@ -245,7 +249,8 @@ class OpenIdPath(LoginPath):
             (self._to_end if opened is None else opened).append(self.ledger.opened(account["username"], ending))
 
         pending = guarded(self.ledger, account["username"], steps(self._provider.issuer, account, note))
-        attempt.sent, request = True, next(pending)
+        request = next(pending)  # raises, before anything is sent, if the ledger forbids another try
+        attempt.sent = True
         async with session(self._provider.address, self._tls, limit=2) as client:
             while True:
                 attempt.step = request.step
@@ -263,7 +268,8 @@ class OpenIdPath(LoginPath):
 
         async def work(link: aiohttp.ClientSession) -> None:
             while waiting:
-                if not await self._ended(link, open_login := waiting.popleft()):
+                open_login = waiting.popleft()
+                if not await self._ended(link, open_login):
                     waiting.append(open_login)
                     await asyncio.sleep(1)
 
@@ -301,11 +307,12 @@ class OpenIdPath(LoginPath):
         return quotes.safe(message, (account.get(key, "") for account in self.accounts for key in hidden))
 
     async def _send(self, client: aiohttp.ClientSession, request: Request) -> Response:
-        issuer, secured = urlsplit(self._provider.issuer), bool(self._provider.ca_file and not request.to)
+        issuer = urlsplit(self._provider.issuer)
+        secured = bool(self._provider.ca_file and not request.to)  # `to` is a separate login page, without TLS
+        server = request.to or authority(self._provider.address, self._provider.port)
         async with client.request(
             request.method,
-            f"{'https' if secured else 'http'}://{request.to or authority(self._provider.address, self._provider.port)}"
-            + request.target,
+            f"{'https' if secured else 'http'}://{server}{request.target}",
             headers={"host": issuer.netloc, "x-forwarded-proto": issuer.scheme, **request.headers},
             data=request.body or None,
             allow_redirects=False,

@@ -1,4 +1,8 @@
-"""An OpenID provider as a component: how the engine asks each of its equal nodes whether it is ready."""
+"""How the engine asks each node of an OpenID provider whether it is ready. The nodes are equal, so none leads.
+
+`Identity` implements the engine's interface `Server`. A run sends each node the request from `asks` many times a
+second, and `read` turns the reply into an `Answer`. `known.services` has the settings from the user's platform file.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ class Identity(Server):
             issuer = urlsplit(service.value("issuer"))
             headers = (("host", issuer.netloc), ("x-forwarded-proto", issuer.scheme))
             certified = issuer.hostname if service.ca_file else ""
-            return Http(discovery(issuer.geturl()), certified or "", None, headers)
+            return Http(discovery(issuer.geturl()), host=certified or "", headers=headers)  # without a host, no TLS
         return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod

@@ -2,6 +2,9 @@
 
 Three users log in before the fault. One then does nothing, one renews the tokens, and one revokes them. After recovery,
 valid tokens must work, and replaced or revoked ones must be refused.
+
+That is `Sessions`, for the users of our own test platform. On the user's platform, `OpenIdSessions` does the same with
+two logins of their test user. The engine calls `begin` before the fault, and `look_back` after it.
 """
 
 from __future__ import annotations
@@ -101,7 +104,8 @@ class Checks:
     ) -> None:
         """Run one check, and record it as an operation: `whose` names the login, and `what` the request."""
         outcome: Outcome = "ok"
-        start, reason = time.monotonic_ns(), ""
+        reason = ""
+        start = time.monotonic_ns()
         try:
             async with asyncio.timeout(within_s):
                 await act()
@@ -122,7 +126,8 @@ class OpenIdSessions(Checks):
     def __init__(self, route: OpenIdRoute) -> None:
         super().__init__()
         self._provider = openid.OpenIdPath(route)
-        self._kept, self._revoked = (WatchedLogin(self._provider) for _ in range(2))
+        self._kept = WatchedLogin(self._provider)
+        self._revoked = WatchedLogin(self._provider)
 
     async def _begin(self) -> None:
         async with asyncio.timeout(2 * WITHIN_S):
@@ -131,11 +136,13 @@ class OpenIdSessions(Checks):
             await self._revoked.revoke()
             await self._kept.log_in()
         self._kept.keep_alive()
-        self._tokens, self.way = [self._kept.tokens], self._provider.way
+        self._tokens = [self._kept.tokens]
+        self.way = self._provider.way
 
     async def _look_back(self) -> None:
         async def is_refused() -> None:
-            check_available("refresh", answer := await self._revoked.refresh())
+            answer = await self._revoked.refresh()
+            check_available("refresh", answer)
             _check_refused("refresh", answer)
 
         await self._try("a session", "userinfo", self._kept.must_work, within_s=None)
@@ -150,21 +157,26 @@ class Sessions(Checks):
     def __init__(self, route: LoginRoute) -> None:
         """OSError when a secret file or the CA cannot be read."""
         super().__init__()
-        self._route, self._context = route, route.trust()
+        self._route = route
+        self._context = route.trust()
         self._people = [replace(person, scope=f"{person.scope} offline_access") for person in people(route)[:3]]
         self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
         self._replaced = Tokens("", "")
+        """The second user's tokens from before their renewal."""
 
     async def _begin(self) -> None:
+        # `_tokens` gets those of the idle, the renewing and the revoking user, and then those of a login by the forms.
         tokens = [await self._log_in(person) for person in self._people]
         _, renewing, leaving = self._people
         self._replaced = tokens[1]
         tokens[1] = renewed(await self._ask(refresh(renewing, self._replaced)), self._replaced)
         check("revocation", await self._ask(revoke(leaving, tokens[2])))
         if self._route.forms:
-            steps, attempt = login_forms.login(self._people[0]), Attempt("session", 0, 0, WITHIN_S)
+            steps = login_forms.login(self._people[0])
+            attempt = Attempt("session", 0, 0, WITHIN_S)
             tokens.append(await drive(self._route, turns(self._route.address), self._context, steps, attempt))
-        self._tokens, self.way = tokens, tokens[0].way
+        self._tokens = tokens
+        self.way = tokens[0].way
 
     async def _look_back(self) -> None:
         await self._try_what_is_valid("a session", self._people[0], self._tokens[0])

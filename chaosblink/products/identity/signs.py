@@ -1,4 +1,8 @@
-"""Lets `chaosblink describe` recognize Keycloak and ZITADEL, and guess their issuer for a first platform file."""
+"""Lets `chaosblink describe` recognize Keycloak and ZITADEL, and guess their issuer for a first platform file.
+
+That command searches the user's pods or containers, and writes a YAML file that describes them. An `Installer` has the
+labels by which a chart's pods are recognized. `ContainerFacts` are one container's variables, files and probes.
+"""
 
 from __future__ import annotations
 
@@ -46,9 +50,9 @@ class IdentitySigns(Signs):
         """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
         host = facts.plain_values.get("url") or facts.probed_host
         base = (host if "://" in host else f"https://{host}").rstrip("/")
-        prefix = f"/{facts.plain_values.get('path', '').strip('/')}".rstrip("/")
+        prefix = f"/{facts.plain_values.get('path', '').strip('/')}".rstrip("/")  # as in /auth, or empty
         path = f"{prefix}/realms/{_realm(facts)}" if facts.installer.name == KEYCLOAK else prefix
-        issuer = base.removesuffix(prefix) + path
+        issuer = base.removesuffix(prefix) + path  # the URL may already end in that prefix
         if not host or not re.fullmatch(ISSUER, issuer):
             issuer = f"{'https' if self.uses_tls(facts) else 'http'}://{facts.service}{path}"
         return {"issuer": Guess(issuer, "a guess: the test user's issuer")}

@@ -61,7 +61,8 @@ def too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
 
 async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
     """Return why the provider cannot be reached, or why a test user cannot log in; empty if all can."""
-    attempt, who = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery"), ""
+    attempt = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery")  # only its `step` is used, for the messages
+    who = ""  # the beginning of a message; empty until the provider has answered
     try:
         configuration = await asyncio.wait_for(
             provider.ask(Request("discovery", "GET", discovery(route.issuer))), REACHED_WITHIN_S

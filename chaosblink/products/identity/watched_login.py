@@ -26,8 +26,9 @@ WITHIN_S = 10.0
 """Seconds for one login or request: as long as an application waits."""
 ROUNDING_S = 1.0
 """Providers count lifetimes in whole seconds."""
-MOST_LOGINS, LONGEST_WAIT_S = 200, 300.0
-"""Limits of the comparison without a fault."""
+MOST_LOGINS = 200
+LONGEST_WAIT_S = 300.0
+"""The comparison without a fault makes at most so many logins, and waits at most so many seconds."""
 NO_ANSWER = (IdentityAway, aiohttp.ClientError, OSError)
 
 
@@ -39,11 +40,16 @@ class WatchedLogin:
     """A login of the first test user, which is renewed before it expires, as an application does."""
 
     def __init__(self, provider: openid.OpenIdPath) -> None:
-        self._provider, self._account = provider, provider.accounts[0]
-        self.tokens, self.revoked = Tokens("", ""), False
+        self._provider = provider
+        self._account = provider.accounts[0]
+        self.tokens = Tokens("", "")
+        self.revoked = False
         self.opened: list[OpenLogin] = []
+        """Its sessions at the provider, which must be ended afterwards."""
         self._began = self._renewed = 0.0
-        self._over, self._renewer = threading.Event(), threading.Thread(target=self._renew_in_time, daemon=True)
+        self._over = threading.Event()
+        """Tells the renewing thread to stop."""
+        self._renewer = threading.Thread(target=self._renew_in_time, daemon=True)
         self._refusal: LoginFailed | None = None
         self._refused_at = 0.0
         self._maybe_spent = False
@@ -92,6 +98,7 @@ class WatchedLogin:
         return self._renewed + self.tokens.lasts_s - ROUNDING_S if self.tokens.lasts_s else math.inf
 
     def _renew_in_time(self) -> None:
+        """Renew the login whenever half of its remaining lifetime has passed, until it expires or is checked."""
         while time.monotonic() < self._expires < math.inf:
             if self._over.wait(max(1.0, (self._expires - time.monotonic()) / 2)):
                 return
@@ -109,22 +116,26 @@ class WatchedLogin:
         except IdentityAway:
             raise
         except LoginFailed as refusal:
-            if str(refusal).endswith((":408", ":429")):
+            if str(refusal).endswith((":408", ":429")):  # a timeout or a rate limit says nothing about the login
                 raise IdentityAway(str(refusal)) from None
             if not self._refusal:
-                self._refusal, self._refused_at = refusal, time.monotonic()
+                self._refusal = refusal
+                self._refused_at = time.monotonic()
         else:
             self._refusal = None
 
     async def _renew(self) -> None:
-        asked, before = time.monotonic(), self.tokens
+        asked = time.monotonic()
+        before = self.tokens
         try:
             self.tokens = openid.with_grant("refresh", before, await self.refresh())
         except NO_ANSWER as error:
-            if not isinstance(error, aiohttp.ClientConnectorError) and str(error) != "refresh:503":
+            surely_not_processed = isinstance(error, aiohttp.ClientConnectorError) or str(error) == "refresh:503"
+            if not surely_not_processed:
                 self._maybe_spent = True
             raise
-        self._renewed, self._maybe_spent = asked, False
+        self._renewed = asked
+        self._maybe_spent = False
         ending = openid.revocation(self._account, self.tokens)
         self.opened[:] = [self._provider.ledger.opened(self._account["username"], ending, self.opened[0])]
 

@@ -1,8 +1,9 @@
 """Reads the HTTP APIs of Patroni and etcd, for the rules that predict a failover of PostgreSQL.
 
 The user rarely says whether an API has TLS, so both schemes are tried. A login is sent only if the server asks for it.
-`service` holds the user's settings and secrets, under names such as `patroni_password` or `etcd_ca.crt`, and `product`
-is that prefix. `NotChecked` tells the user which of them is missing.
+`service` holds the settings and secrets of PostgreSQL's *entry* (its section of the user's platform file), under names
+such as `patroni_password` or `etcd_ca.crt`. `product` is that prefix, and the *account* is the entry's list of secrets.
+`NotChecked` tells the user which of them is missing.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
 _NO_KEEPALIVE = httpx.Limits(max_keepalive_connections=0)
 """A login gets a new connection, whose certificate is checked first."""
 _PAGES = ("/patroni", "/cluster", "/config")
-_INSIDE = """import http.client as h, json, ssl, sys
+_PRINT_PAGES = """import http.client as h, json, ssl, sys
 def get(link, path): link.request('GET', path); return json.load(link.getresponse())
 def pages(link): return {path: get(link, path) for path in sys.argv[2:]}
 try: said = pages(h.HTTPConnection(sys.argv[1], timeout=2))
@@ -83,8 +84,8 @@ def addresses(service: Service, key: str) -> list[Address]:
 
 
 def inside(target: Any, server: Instance, *words: str) -> str:
-    """Return a command's output in a server's own container or machine; empty where the place offers none."""
-    if (parts := target.parts) and parts[server.component].place in (CONTAINERS, MACHINES):
+    """Run a command in a server's own container or machine, and return its output; empty if that is not possible."""
+    if (entries := target.parts) and entries[server.component].place in (CONTAINERS, MACHINES):
         with suppress(PlatformError):
             return str(target.output_of(server, list(words), 5))
     return ""
@@ -97,16 +98,19 @@ def ask(service: Service, product: str, at: Address, *paths: str, method: str = 
         base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
         try:
             with _client(service, product, base) as api:
-                return {path: _page(api, method, path, service, product) for path in paths}
+                return {path: _request_json(api, method, path, service, product) for path in paths}
         except httpx.TimeoutException:
-            raise
+            raise  # the other scheme would time out too
         except httpx.HTTPError as error:
-            if "CERTIFICATE" in str(error) or "ALERT" in str(error):
-                needs = f"{product}_ca.crt" if "VERIFY" in str(error) else f"{product}_cert and {product}_key"
+            message = str(error)  # httpx passes on OpenSSL's errors only as text
+            if "CERTIFICATE" in message or "ALERT" in message:
+                we_distrust_server = "VERIFY" in message  # otherwise, the server wants a client certificate
+                needs = f"{product}_ca.crt" if we_distrust_server else f"{product}_cert and {product}_key"
                 raise NotChecked(f"TLS to {base} fails: {one_line(error)}", f"add {needs} to the account") from None
-            if isinstance(error, httpx.ConnectError) and "SSL" not in str(error):
+            is_unreachable = isinstance(error, httpx.ConnectError) and "SSL" not in message
+            if is_unreachable:
                 raise
-            errors.append(error)
+            errors.append(error)  # the scheme may be wrong, so try the other one
     raise errors[0]
 
 
@@ -126,7 +130,7 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
         except httpx.ConnectError as error:
             how = "give `etcd` a name that its certificate has"
             raise NotChecked(f"no login to etcd on {at.host}: {one_line(error)}", how) from None
-        with suppress(ValueError, LookupError, TypeError):
+        with suppress(ValueError, LookupError, TypeError):  # a failed login has no token, and is judged below
             answer = api.post(path, headers={"Authorization": answer.json()["token"]})
             if answer.is_success:
                 return dict(answer.json())
@@ -136,18 +140,20 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
 
 
 def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
-    context = _trust(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = _tls_context(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname |= checks_name
     return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_NO_KEEPALIVE, trust_env=False)
 
 
-def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Json:
+def _request_json(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Json:
     """Return the JSON of one path. The login is sent only if the server asks for it."""
-    answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
-    needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
-    refused, url = partial(NotChecked, grant=f"give the account a valid {needs}"), api.base_url
-    if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
-        account = service.value(login[0]), service.value(login[1])
+    url = api.base_url
+    user_key, password_key = f"{product}_username", f"{product}_password"
+    needs = f"{user_key} and {password_key}" if product == "patroni" else f"{product}_cert and {product}_key"
+    refused = partial(NotChecked, grant=f"give the account a valid {needs}")
+    answer = api.request(method, path)
+    if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(user_key):
+        account = service.value(user_key), service.value(password_key)
         with passwords.login(*account, (url.host, url.port or 0), refused):
             answer = api.request(method, path, auth=account, extensions=patroni_login.guarded(url, service))
             if answer.status_code == httpx.codes.UNAUTHORIZED:
@@ -156,7 +162,7 @@ def _page(api: httpx.Client, method: str, path: str, service: Service, product: 
         raise EtcdNeedsLogin(Address.of(str(api.base_url)))
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
         raise refused(f"{url} refuses the login")
-    if answer.is_client_error:  # a 503 still has the page
+    if answer.is_client_error:  # Patroni sends its usual page with a 503, so a server error is parsed below
         raise httpx.DecodingError(f"status {answer.status_code}")
     try:
         return dict(answer.json())
@@ -171,13 +177,14 @@ def _schemes(service: Service, product: str) -> tuple[str, ...]:
     return ("https", "http") if service.ca_file else ("http", "https")
 
 
-def _trust(service: Service, product: str) -> ssl.SSLContext:
+def _tls_context(service: Service, product: str) -> ssl.SSLContext:
     """Return the TLS context for an API. With the user's own CA any name is accepted, since we ask by address."""
-    context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), service.files
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    files = service.files
     try:
         trusted = service.value(f"{product}_ca.crt") or service.value("ca.crt") or system_certificates()
         context.load_verify_locations(cadata=trusted)
-        context.check_hostname = _is_public(trusted)
+        context.check_hostname = _is_system_bundle(trusted)
         if certificate := files.get(f"{product}_cert"):
             context.load_cert_chain(certificate, files.get(f"{product}_key"), password="")
     except (OSError, ValueError, TypeError) as error:
@@ -187,7 +194,7 @@ def _trust(service: Service, product: str) -> ssl.SSLContext:
     return context
 
 
-def _is_public(trusted: str) -> bool:
+def _is_system_bundle(trusted: str) -> bool:
     with suppress(PlatformError):
         return trusted.strip() == system_certificates().strip()
     return False
@@ -205,7 +212,7 @@ class PatroniPages:
         return self.read(servers.target, servers.service, server, *_PAGES)
 
     def read(self, target: Target, service: Service, server: Instance, *paths: str) -> dict[str, Json]:
-        """Ask from this machine, or else in the server's own place."""
+        """Return the pages by path. Try from this machine first, then from the server's own container or machine."""
         refusal = None
         try:
             with suppress(httpx.HTTPError):
@@ -213,9 +220,10 @@ class PatroniPages:
                     return ask(service, "patroni", direct, *paths)
         except NotChecked as error:
             refusal = error
-        if not self.at.host:
+        is_on_server = not self.at.host
+        if is_on_server:
             with suppress(ValueError, TypeError):
-                words = "python3", "-c", _INSIDE, f"localhost:{self.at.port}", *paths
+                words = "python3", "-c", _PRINT_PAGES, f"localhost:{self.at.port}", *paths
                 return dict(json.loads(inside(target, server, *words)))
         if refusal:
             raise refusal

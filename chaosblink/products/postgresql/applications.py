@@ -1,8 +1,8 @@
 """Writes to PostgreSQL through psycopg_pool and SQLAlchemy, to show what a fault does to an ordinary application.
 
-These *stock clients* keep their library's defaults, apart from the timeouts that the user has set. Each function
-returns a `Write`, which inserts one row with a new id, and returns that id with the server that committed it. After the
-fault, every such id must still be there.
+These *stock clients* keep their library's defaults, apart from the timeouts that the user has set. Each `*_client`
+function gets the run's `Spec` (its id, addresses and accounts) and returns a `Write`. That inserts one row with a new
+id, and returns the id with the server that committed it. After the fault, every such id must still be there.
 """
 
 from __future__ import annotations
@@ -32,7 +32,11 @@ def psycopg_pool_client(spec: Spec) -> Write:
     """Return a write through psycopg's own pool, which checks each connection before use."""
     check = psycopg_pool.ConnectionPool.check_connection
     pool = psycopg_pool.ConnectionPool(
-        connection_class=_renewing(spec), kwargs=_connection_options(spec), min_size=2, check=check, open=True
+        connection_class=_renewing_connection_class(spec),
+        kwargs=_connection_options(spec),
+        min_size=2,
+        check=check,
+        open=True,
     )
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
@@ -48,7 +52,7 @@ def sqlalchemy_client(spec: Spec) -> Write:
     engine = sqlalchemy.create_engine(
         "postgresql+psycopg://", connect_args=_connection_options(spec), pool_pre_ping=True
     )
-    connect = _renewing(spec).connect
+    connect = _renewing_connection_class(spec).connect
     sqlalchemy.event.listen(engine, "do_connect", lambda _dialect, _record, words, options: connect(*words, **options))
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
@@ -59,19 +63,20 @@ def sqlalchemy_client(spec: Spec) -> Write:
     return write
 
 
-def _renewing(spec: Spec) -> type[psycopg.Connection[Any]]:
-    """Return psycopg's class of connections, which also reads the password's file again if its login is refused."""
-    file, newer = PostgresqlRoute.of(spec).password_file, dict[str, Any]()
+def _renewing_connection_class(spec: Spec) -> type[psycopg.Connection[Any]]:
+    """Return a connection class that survives a rotated password: after a refused login, it rereads the file."""
+    password_file = PostgresqlRoute.of(spec).password_file
+    rotated_account: dict[str, Any] = {}  # `renew_account` fills it in, and all later connections use it
 
     class Renewing(psycopg.Connection[Any]):
         @classmethod
         def connect(cls, *words: Any, **options: Any) -> Self:
-            options |= newer
+            options |= rotated_account
             try:
                 with translate_login_refusal(options):
                     return super().connect(*words, **options)
             except psycopg.OperationalError as error:
-                if not renew_account(newer, file, options, error):
+                if not renew_account(rotated_account, password_file, options, error):
                     raise
             return cls.connect(*words, **options)
 
@@ -87,8 +92,11 @@ def _acknowledged(row: Sequence[Any] | None) -> Acknowledged:
 def _connection_options(spec: Spec) -> dict[str, object]:
     """Return the connection parameters of a stock client."""
     route = PostgresqlRoute.of(spec)
-    name = own_sweeper().name  # a stock client's COMMIT cannot be marked for the sweeper
-    hosts, ports = (",".join(map(str, each)) for each in zip(*entrances(route.address, route.port), strict=True))
+    # The sweeper cancels abandoned writes. It finds ours by this name, because the library's COMMIT has no comment.
+    name = own_sweeper().name
+    listed = entrances(route.address, route.port)
+    hosts = ",".join(host for host, _ in listed)
+    ports = ",".join(str(port) for _, port in listed)
     place = {"host": hosts, "port": ports, "dbname": route.database, "application_name": name}
     service = spec.services.get("postgresql", Service())
     place |= {key: service.value(key) for key in TIMEOUTS if service.has(key)}

@@ -4,6 +4,8 @@ During an outage our writes time out, and we open new connections. But a pooler 
 and neither does a session that waits for a lock or a standby. They keep the connection although we have closed it. So
 an abandoned connection counts against the limit until the server has closed it too. That happens when the outage ends,
 and the next write then starts at once.
+
+A `Budget` counts the connections to one address. Our writers and health queries log in through `Budgets.connect`.
 """
 
 from __future__ import annotations
@@ -30,8 +32,10 @@ _NO_TIMEOUT = {"connect_timeout": 86_400}
 """Turns off libpq's own timeout, because the budget must keep counting a login that its client has given up."""
 _LOOK_EVERY_S = 0.02
 """Seconds between two looks at the abandoned connections, while a client waits for room."""
-_SLOW_LOGIN_S, _LIVENESS_TIMEOUT_S = 0.5, 1.0
-"""After the first time, a slow login makes us test whether the server is alive. The second limits that test."""
+_SLOW_LOGIN_S = 0.5
+"""Seconds after which a pending login makes us test whether the server is alive."""
+_LIVENESS_TIMEOUT_S = 1.0
+"""Seconds that this test may take."""
 LOGIN_REFUSED = "authentication failed"
 
 
@@ -39,12 +43,15 @@ class Budget:
     """The connections to one address.
 
     A fifth of them is a reserve, in case the address leads to a new server while the old one holds all others.
-    One is released after 4 s without service, the next after 8 s, and so on.
+    One reserved connection is released after 4 s without a successful write, the next after 8 s, and so on.
     """
 
     def __init__(self, address: str, port: int, limit: int) -> None:
-        self._place, self._limit = (address, port), limit
-        self._reserve, self._served_at = limit // 5, time.monotonic()
+        self._place = (address, port)
+        self._limit = limit
+        self._reserve = limit // 5
+        self._served_at = time.monotonic()
+        """When a write last succeeded."""
         self._in_use: WeakSet[Connection] = WeakSet()
         self._logins: set[asyncio.Task[Connection]] = set()
         """The logins under way."""
@@ -57,23 +64,26 @@ class Budget:
         self._liveness: asyncio.Task[bool] | None = None
         """The latest test of whether the server accepts connections at all."""
         self._tested_at = -inf
-        self._lock = threading.Lock()  # questions come from several threads, each with its own event loop
+        self._lock = threading.Lock()  # health queries come from several threads, each with its own event loop
 
     async def connect(self, log_in: Callable[[], Coroutine[Any, Any, Connection]], counts: bool) -> Connection:
         """Wait for room and log in. Unless the connection `counts`, it takes room only once it is abandoned."""
         await self._wait_for_room()
-        login, liveness = asyncio.create_task(log_in()), None
+        login = asyncio.create_task(log_in())
+        liveness = None
         self._logins.add(login)
         try:
-            if not (await asyncio.wait([login], timeout=_SLOW_LOGIN_S))[0]:
+            finished, _ = await asyncio.wait([login], timeout=_SLOW_LOGIN_S)
+            if not finished:
                 liveness = self._test_liveness()
                 await asyncio.wait([login])
         except asyncio.CancelledError:
             if login.cancelling():  # the event loop is ending
                 self._logins.discard(login)
-            else:
-                self._giving_up.add(rest := asyncio.create_task(self._give_up(login, liveness)))
-                rest.add_done_callback(partial(self._forget, login))
+            else:  # only this client has timed out, and the server may still hold its login
+                giving_up = asyncio.create_task(self._give_up(login, liveness))
+                self._giving_up.add(giving_up)
+                giving_up.add_done_callback(partial(self._forget, login))
             raise
         self._logins.discard(login)
         if counts:
@@ -87,11 +97,10 @@ class Budget:
             self._abandoned.append(socket.socket(fileno=os.dup(connection.pgconn.socket)))
 
     def served(self) -> None:
-        """Note that a write has succeeded."""
-        self._reserve, self._served_at = (
-            (self._limit - self._still_held() - len(self._giving_up)) // 5,
-            time.monotonic(),
-        )
+        """Note that a write has succeeded, and refill the reserve from the connections that are not abandoned."""
+        usable = self._limit - self._still_held() - len(self._giving_up)
+        self._reserve = usable // 5
+        self._served_at = time.monotonic()
 
     @property
     def is_spent(self) -> bool:
@@ -108,17 +117,18 @@ class Budget:
             self._queue.remove(turn)
 
     def _has_room(self) -> bool:
-        # 1 after 4 s without service, 2 after 8 s, 3 after 16 s
-        released = int(log2(max(1, (time.monotonic() - self._served_at) / 2)))
+        outage_s = time.monotonic() - self._served_at
+        released = int(log2(max(1, outage_s / 2)))  # 1 after 4 s, 2 after 8 s, 3 after 16 s
+        reserved = max(0, self._reserve - released)
         used = self._still_held() + len(self._logins) + sum(not each.closed for each in self._in_use)
-        return used < self._limit - max(0, self._reserve - released)
+        return used < self._limit - reserved
 
     def _still_held(self) -> int:
         """Return how many abandoned connections the server holds. Keepalives end those to a machine that is gone."""
         with self._lock:
             for sock in list(self._abandoned):
                 try:
-                    sock.getpeername()
+                    sock.getpeername()  # fails once the server has closed its end too
                 except OSError:
                     self._abandoned.remove(sock)
                     sock.close()
@@ -130,7 +140,8 @@ class Budget:
         A paused PgBouncer does that before its `auth_query`. A frozen server accepts no connection, and to count its
         logins would leave no room to find its successor.
         """
-        if login.done() or await asyncio.shield(liveness or self._test_liveness()) or login.done():
+        is_alive = login.done() or await asyncio.shield(liveness or self._test_liveness())
+        if is_alive or login.done():  # the login may have ended during the test
             with suppress(psycopg.Error):
                 await (await login).close()
 
@@ -162,13 +173,17 @@ class Budget:
 
 
 _budgets: dict[tuple[str, str, int], Budget] = {}
+"""This process's budgets, by group, address and port."""
 
 
 class Budgets:
     """One client's view of the budgets that all clients of a `group` share within this process."""
 
     def __init__(self, group: str, limit: int, counts: bool = True) -> None:
-        self._group, self._limit, self._counts = group, limit, counts
+        self._group = group
+        self._limit = limit
+        self._counts = counts
+        """Whether connections in use count against the limit too, or only abandoned ones."""
         self._of: WeakKeyDictionary[Connection, Budget] = WeakKeyDictionary()
 
     def of(self, connection: Connection) -> Budget:
@@ -187,10 +202,12 @@ class Budgets:
             try:
                 return await self._connect(log_in, one)
             except psycopg.Error as error:
-                errors.insert(0, error)
+                errors.insert(0, error)  # the last host's error comes first, and gives its type to the combined one
                 if LOGIN_REFUSED in str(error):
                     break
-        raise errors[0] if len(errors) == 1 else type(errors[0])("\n".join(map(str, errors)))
+        if len(errors) == 1:
+            raise errors[0]
+        raise type(errors[0])("\n".join(map(str, errors)))
 
     async def _connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
         place = options.get("hostaddr") or options["host"], int(options["port"])
@@ -208,4 +225,7 @@ class Budgets:
 def split_by_host(options: Options) -> list[Options]:
     """Split libpq's parameters with lists of hosts and ports into one set for each host."""
     lists = {key: str(options[key]).split(",") for key in ("host", "hostaddr", "port") if key in options}
-    return [options | {key: each[n % len(each)] for key, each in lists.items()} for n in range(len(lists["host"]))]
+    return [
+        options | {key: values[number % len(values)] for key, values in lists.items()}  # one port serves all hosts
+        for number in range(len(lists["host"]))
+    ]

@@ -16,7 +16,7 @@ from psycopg.conninfo import make_conninfo
 from chaosblink.products.postgresql import libpq
 from chaosblink.system.environment import CALLERS
 
-_STOP = "target_session_attrs"
+_INVALID_PARAMETER = "target_session_attrs"
 """libpq refuses a wrong value for it after it has read and checked its settings, and before it opens a socket."""
 _UNSET = "(not set)"
 """Keeps libpq from guessing a user and a database."""
@@ -25,22 +25,25 @@ _UNSET = "(not set)"
 def resolved(written: Mapping[str, str]) -> dict[str, str]:
     """Return libpq's parameters that differ from its defaults; ValueError if libpq refuses them.
 
-    `written` comes before the service file, and that before the variables. PQconndefaults would hide a missing service.
+    `written` has the URL's parameters. They override the service file, which overrides the variables. PQconndefaults
+    would be simpler, but it does not report a service that is missing. `CALLERS` is the user's original environment.
     """
-    callers = {"PGUSER": _UNSET, "PGDATABASE": _UNSET}
-    callers |= {name: value for name, value in CALLERS.items() if name.startswith("PG") and value}
+    variables = {"PGUSER": _UNSET, "PGDATABASE": _UNSET}
+    variables |= {name: value for name, value in CALLERS.items() if name.startswith("PG") and value}
     with libpq.own_settings():
-        os.environ.update(callers)
+        os.environ.update(variables)
         try:
-            link = pq.PGconn.connect_start(os.fsencode(make_conninfo("", **written, **{_STOP: "never"})))
+            link = pq.PGconn.connect_start(os.fsencode(make_conninfo("", **written, **{_INVALID_PARAMETER: "never"})))
         finally:
-            for name in callers:
+            for name in variables:
                 os.environ.pop(name, None)
     try:
-        if _STOP not in (error := " ".join(link.error_message.decode(errors="replace").split())):
+        error = " ".join(link.error_message.decode(errors="replace").split())
+        failed_as_planned = _INVALID_PARAMETER in error
+        if not failed_as_planned:
             raise ValueError(f"libpq refuses its settings ({error}); correct the URL, the service file or PG*")
         chosen = (each for each in link.info if each.val and each.val != each.compiled)
         parameters = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
     finally:
         link.finish()
-    return {name: value for name, value in parameters.items() if name != _STOP and value != _UNSET}
+    return {name: value for name, value in parameters.items() if name != _INVALID_PARAMETER and value != _UNSET}

@@ -1,9 +1,13 @@
-"""The chart rules for PostgreSQL, with repairs for Bitnami's postgresql-ha and for CloudNativePG.
+"""Checks a Helm chart's PostgreSQL for high availability, with repairs for Bitnami's postgresql-ha and CloudNativePG.
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
-a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
-as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
-values from `_repairs` that would fix a violation.
+`chaosblink conformance` applies these rules to the rendered manifests (a *release*), without a cluster. Each yields
+`HOLDS` for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell.
+
+- `release.sets("postgresql")` has the server containers of each replicated cluster.
+- A container's `everything` is its command, variables and files as one text. `unseen` names configuration that comes
+  from outside the manifests.
+- A workload's `operated` is the custom resource from which an operator would create it; empty for other workloads.
+- `release.repair(workload, name)` returns the Helm values from `_repairs` that would fix a violation.
 """
 
 from __future__ import annotations
@@ -39,17 +43,13 @@ _STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']
 _POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 
-def _operated(resource: Object) -> list[dict[str, Any]]:
-    """Return stand-ins for the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
-    if not text_at(resource.data, "apiVersion").startswith("postgresql.cnpg.io/") or resource.kind not in (
-        "Cluster",
-        "Pooler",
-    ):
+def _objects_of_operator(resource: Object) -> list[dict[str, Any]]:
+    """Return simplified manifests of the pods and Services that CloudNativePG creates for a Cluster or a Pooler."""
+    is_cnpg = text_at(resource.data, "apiVersion").startswith("postgresql.cnpg.io/")
+    if not is_cnpg or resource.kind not in ("Cluster", "Pooler"):
         return []
-    metadata, labels = (
-        mapping_at(resource.data, "metadata"),
-        {"cnpg.io/cluster": resource.name, "cnpg.io/podRole": "instance"},
-    )
+    metadata = mapping_at(resource.data, "metadata")
+    labels = {"cnpg.io/cluster": resource.name, "cnpg.io/podRole": "instance"}
 
     def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
         spec = {"selector": selector, "ports": [{"port": 5432}]}
@@ -69,9 +69,9 @@ def _operated(resource: Object) -> list[dict[str, Any]]:
 def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if workload.comes_from("cluster.yaml") and workload.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
-        synchronous_one = {"method": "any", "number": 1} | (
-            {"dataDurability": "required"} if _is_lenient(workload) else {}
-        )
+        synchronous_one = {"method": "any", "number": 1}
+        if _commits_alone_if_needed(workload):
+            synchronous_one["dataDurability"] = "required"
         cluster: dict[str, Values] = {
             "three": {"instances": 3},
             "synchronous": {"instances": max(3, workload.replicas), "postgresql": {"synchronous": synchronous_one}},
@@ -83,9 +83,7 @@ def _repairs(workload: Workload) -> dict[str, Values]:
     if workload.comes_from("pgpool/deployment.yaml"):
         token = {"automountServiceAccountToken": True}
         return {"vault-injection": {"pgpool": token}, "poolers": {"pgpool": {"replicaCount": 2}}}
-    if not (
-        workload.comes_from("postgresql/statefulset.yaml") and workload.containers[0].variable("REPMGR_PARTNER_NODES")
-    ):
+    if not (workload.comes_from("postgresql/statefulset.yaml") and _is_bitnami_repmgr(workload.containers[0])):
         return {}
     names = ", ".join(f'"{workload.name}-{n}"' for n in range(workload.replicas))
     scripts = {"synchronous.sql": f"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ({names})';\n"}
@@ -100,35 +98,40 @@ def _repairs(workload: Workload) -> dict[str, Values]:
     }
 
 
+def _is_bitnami_repmgr(server: Container) -> bool:
+    return bool(server.variable("REPMGR_PARTNER_NODES"))
+
+
 CHART_SUPPORT = ChartSupport(
     {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     _repairs,
-    _operated,
+    _objects_of_operator,
     images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
 )
 
 
-def _clusters(release: ChartRelease, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
-    """Yield each cluster with at least so many pods as its main container, and all its containers that hold data."""
+def _clusters(release: ChartRelease, least_pods: int = 2) -> Iterator[tuple[Container, list[Container]]]:
+    """Yield each cluster that is large enough: the container with most replicas, and all containers that hold data."""
     for servers in release.sets("postgresql"):
         data = [container for container in servers if container.variable("REPMGR_NODE_TYPE") != "witness"]
-        if pod_count(data) >= least:
+        if pod_count(data) >= least_pods:
             yield max(data, key=lambda container: container.workload.replicas), data
 
 
 def _is_off(server: Container, name: str) -> bool:
     """Return whether a setting's last value in CloudNativePG's parameters, the files or the options is off."""
+    # `name = value` in a file, `PREFIX_NAME[_MODE]=value` in a variable, or `-c name=value` in the command
     written = re.findall(rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.everything)
     value = text_at(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
     return value.lower() in ("off", "local", "false", "no", "0")
 
 
-def _is_lenient(workload: Workload) -> bool:
+def _commits_alone_if_needed(workload: Workload) -> bool:
     """Return whether CloudNativePG lets a primary commit alone when it has lost its standbys."""
     return text_at(workload.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
 
 
-def _is_scripted(server: Container) -> bool:
+def _may_hide_settings(server: Container) -> bool:
     """Return whether settings may come from somewhere that the manifests do not show."""
     is_known = re.fullmatch("postgres(ql)?(-repmgr)?|postgis|timescaledb", server.image)
     return bool(server.unseen or not is_known or server.spec.get("command"))
@@ -144,7 +147,7 @@ def _is_scripted(server: Container) -> bool:
     settings=(REPLICAS,),
 )
 def candidate(release: ChartRelease) -> ChartFindings:
-    for server, servers in _clusters(release, least=1):
+    for server, servers in _clusters(release, least_pods=1):
         workload = server.workload
         if server.words[:1] == ["sleep"]:
             yield Violation(
@@ -194,7 +197,7 @@ def manager(release: ChartRelease) -> ChartFindings:
             )
         elif server.workload.operated or _MANAGER.search(everything):
             yield HOLDS
-        elif _is_scripted(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
+        elif _may_hide_settings(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
             yield Undecided(f"{server} shows no failover manager that BlinkChaos knows")
         else:
             yield Violation(f"there is no failover manager in {names_of(servers)}")
@@ -222,7 +225,8 @@ def _standbys_per_commit(server: Container) -> int:
         return int_at(cluster, "postgresql", "synchronous", "number") or int_at(cluster, "maxSyncReplicas")
     if match := _STANDBY_NAMES.search(server.everything):
         return int(match[1]) if match[1] in "123456789" else 1
-    return int(bool(re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)))
+    has_patronis_mode = re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)
+    return 1 if has_patronis_mode else 0
 
 
 @chart_rule(
@@ -236,7 +240,8 @@ def _standbys_per_commit(server: Container) -> int:
 )
 def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
-        workload, values = server.workload, release.repair(server.workload, "synchronous")
+        workload = server.workload
+        values = release.repair(workload, "synchronous")
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
         if _is_off(server, "synchronous_commit"):
             yield Violation(
@@ -244,15 +249,15 @@ def synchronous(release: ChartRelease) -> ChartFindings:
                 "set it to `on`",
                 settings=("synchronous_commit",),
             )
-        elif _is_lenient(workload):
+        elif _commits_alone_if_needed(workload):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
             yield Violation(why, "set it to `required`", values, settings=("dataDurability",))
-        elif _standbys_per_commit(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
+        elif _standbys_per_commit(server) or (is_bitnami_sync and not _is_bitnami_repmgr(server)):
             yield HOLDS
         elif is_bitnami_sync:
             why = f"`syncReplication` configures only the first start of the first primary of {server}"
             yield Violation(why, values=values)
-        elif server.unseen or (_is_scripted(server) and not re.search("(?i)patroni|spilo", server.everything)):
+        elif server.unseen or (_may_hide_settings(server) and not re.search("(?i)patroni|spilo", server.everything)):
             yield Undecided(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
         else:
             yield Violation(f"{server} replicates asynchronously", values=values)
@@ -269,13 +274,16 @@ def synchronous(release: ChartRelease) -> ChartFindings:
 )
 def spare_standby(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
-        own = mapping_at(server.workload.operated, "spec", "postgresql", "synchronous")
-        is_required = own and not _is_lenient(server.workload)
-        is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
-        if (needed := _standbys_per_commit(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
+        cnpg_setting = mapping_at(server.workload.operated, "spec", "postgresql", "synchronous")
+        cnpg_waits = cnpg_setting and not _commits_alone_if_needed(server.workload)
+        patroni_waits = re.search(r"synchronous_mode_strict\W+true", server.everything)
+        never_commits_alone = cnpg_waits or patroni_waits or _STANDBY_NAMES.search(server.everything)
+        needed = _standbys_per_commit(server)
+        if needed and never_commits_alone:
             why = f"a commit in {server} waits for {needed} of {pod_count(servers) - 1} standbys"
-            values = release.repair(server.workload, "synchronous" if own else "three")
-            yield HOLDS if needed <= pod_count(servers) - 2 else Violation(why, values=values)
+            values = release.repair(server.workload, "synchronous" if cnpg_setting else "three")
+            standbys_after_failover = pod_count(servers) - 2
+            yield HOLDS if needed <= standbys_after_failover else Violation(why, values=values)
 
 
 @chart_rule(
@@ -289,7 +297,7 @@ def spare_standby(release: ChartRelease) -> ChartFindings:
 )
 def fencing(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
-        if server.variable("REPMGR_PARTNER_NODES"):
+        if _is_bitnami_repmgr(server):
             yield Unexamined(f"whether an old primary of {server} leads again, which no value of that chart prevents")
             if server.variable("REPMGR_FENCE_OLD_PRIMARY") not in ("yes", "true"):
                 values = release.repair(server.workload, "fencing")
@@ -305,10 +313,11 @@ def fencing(release: ChartRelease) -> ChartFindings:
     experiment="postgresql-all-kill",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (container for _, servers in _clusters(release, least=1) for container in servers):
+    for server in (container for _, servers in _clusters(release, least_pods=1) for container in servers):
         workload = server.workload
-        yield HOLDS
-        if not (workload.operated or server.keeps()):
+        yield HOLDS  # it was examined; a violation below outweighs this
+        is_on_volume_claim = workload.operated or server.keeps()
+        if not is_on_volume_claim:
             yield Violation(
                 f"the data of {server} is on no volume claim", values=release.repair(workload, "persistence")
             )
@@ -327,14 +336,17 @@ def persistence(release: ChartRelease) -> ChartFindings:
     experiment=KILL,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    for workload, wrong in misdirected(release, "postgresql", ""):
-        chooses = any(
+    # These clients use a Service that also leads to standbys.
+    for workload, violation in misdirected(release, "postgresql", ""):
+        finds_primary = any(
             re.search("target_session_attrs|targetServerType", container.everything)
             for container in workload.containers
         )
         only_reads = all(re.search("pg_dump|pg_basebackup", container.everything) for container in workload.containers)
-        yield HOLDS if chooses or only_reads else wrong
-    for workload in release.workloads if any(_clusters(release)) else ():
+        yield HOLDS if finds_primary or only_reads else violation
+    if not any(_clusters(release)):
+        return
+    for workload in release.workloads:
         is_pooler = any(_POOLER.fullmatch(container.image) for container in workload.containers)
         if is_pooler and all(container.is_in_front for container in workload.containers) and not workload.is_job:
             why = f"{workload} has one pod, and all clients of that pooler depend on it"

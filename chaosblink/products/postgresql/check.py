@@ -2,6 +2,9 @@
 
 A run creates scratch tables, and holds a few dozen sessions. An `Obstacle` forbids it, such as a publication that would
 send those tables to a subscriber. A `Concern` is only a warning. This check commits nothing.
+
+`concerns` is the entry point. The *service* is the address that applications use, often a pooler. A `route` has that
+address and our account, and `demand.run_s` is the longest that the run may last.
 """
 
 from __future__ import annotations
@@ -95,40 +98,43 @@ def concerns(
     route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand, budget: int = WAITING_LIMIT
 ) -> Iterator[Concern]:
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
-    raised: list[Concern] = []
+    found: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
         with route.connect(server) as link:
-            raised += _if_allowed("logical replication slots", _slots(link))
+            found += _if_allowed("logical replication slots", _check_slots(link))
     with route.connect(leader) as link:
-        raised += _if_allowed("the account's timeouts", _timeouts(link))
-        link.execute("SET statement_timeout = 0")
-        raised += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
-        raised += _if_allowed("the password's expiry", _password(link, route, demand))
-        raised += _if_allowed("free connections", _free_sessions(link, budget))
-        raised += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
-        raised += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
-        for what, query in OF_FOLLOWERS.items() if len(servers) > 1 else ():
-            raised += _if_allowed(what, _tried(link, query))
-        if not any(isinstance(concern, Obstacle) for concern in raised):
-            raised += [*_rehearsal(link, route), *_service(route)]
-    yield from raised
+        found += _if_allowed("the account's timeouts", _check_timeouts(link))
+        link.execute("SET statement_timeout = 0")  # only now, because the check above reads the account's own value
+        found += _if_allowed("publications", _check_publications(link, route))
+        found += _check_transaction_defaults(link)
+        found += _if_allowed("the password's expiry", _password(link, route, demand))
+        found += _if_allowed("free connections", _check_free_sessions(link, budget))
+        found += _if_allowed("abandoned writes, which cannot be cancelled", _try_query(link, SWEEPING))
+        found += _if_allowed("event triggers", _try_query(link, EVENT_TRIGGERS))
+        if len(servers) > 1:
+            for what, query in OF_FOLLOWERS.items():
+                found += _if_allowed(what, _try_query(link, query))
+        if not any(isinstance(concern, Obstacle) for concern in found):
+            found += _try_scratch_tables(link, route)
+            found += _try_service_sessions(route)
+    yield from found
 
 
-def _if_allowed(what: str, asking: Iterable[Concern]) -> list[Concern]:
-    """Return the concerns, or a warning if the server refuses the question."""
+def _if_allowed(what: str, check: Iterable[Concern]) -> list[Concern]:
+    """Run a lazy check and return its concerns, or a warning about `what` if the server refuses its query."""
     try:
-        return list(asking)
+        return list(check)
     except REFUSALS as error:
         return [Concern(f"not checked: {what} ({one_line(error)})")]
 
 
-def _tried(link: Link, query: str) -> Iterator[Concern]:
+def _try_query(link: Link, query: str) -> Iterator[Concern]:
     """Run a query only to see whether it is refused. It is a generator, so that it runs within `_if_allowed`."""
     link.execute(query.encode())
     yield from ()
 
 
-def _optional(link: Link, query: str, *values: object) -> str:
+def _names_if_allowed(link: Link, query: str, *values: object) -> str:
     """Return the same as `_names`, or nothing if the server refuses; a surrounding transaction goes on."""
     try:
         with link.transaction():
@@ -142,32 +148,33 @@ def _names(link: Link, query: str, *values: object) -> str:
     return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
 
 
-def _enter_schema(link: Link, route: PostgresqlRoute) -> None:
+def _use_scratch_schema(link: Link, route: PostgresqlRoute) -> None:
     """Make the tables' schema the current one until this transaction ends."""
     if route.schema:
         link.execute("SELECT set_config('search_path', quote_ident(%s), true)", [route.schema])
 
 
-def _publications(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
+def _check_publications(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
     harm = "would publish the scratch tables, and a subscriber that lacks them stops"
     if names := _names(link, WHOLE_DATABASE):
         yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {ELSEWHERE}")
     with link.transaction() if route.schema else nullcontext():
-        _enter_schema(link, route)
-        names = _names(link, WHOLE_SCHEMA) if link.info.server_version >= 150000 else ""
+        _use_scratch_schema(link, route)
+        has_schema_publications = link.info.server_version >= 150000
+        names = _names(link, WHOLE_SCHEMA) if has_schema_publications else ""
         schema = names and _names(link, "SELECT current_schema()")
     if names:
         remedy = "name another `schema`" if route.schema else "put another schema first in the account's search_path"
         yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
 
 
-def _slots(link: Link) -> Iterator[Concern]:
+def _check_slots(link: Link) -> Iterator[Concern]:
     for slot, plugin in link.execute(SLOTS):
         decodes = f"the logical replication slot {slot} decodes every table with {plugin}"
         yield Obstacle(f"{decodes}, so its consumer would get the scratch rows; {ELSEWHERE}")
 
 
-def _transactions(link: Link) -> Iterator[Concern]:
+def _check_transaction_defaults(link: Link) -> Iterator[Concern]:
     for name, needed, effect in (
         ("default_transaction_read_only", "off", "every write would fail"),
         ("default_transaction_isolation", "read committed", "concurrent writes would fail without a fault"),
@@ -178,7 +185,7 @@ def _transactions(link: Link) -> Iterator[Concern]:
             )
 
 
-def _timeouts(link: Link) -> Iterator[Concern]:
+def _check_timeouts(link: Link) -> Iterator[Concern]:
     for name, value in link.execute(TIMEOUTS, [SHORTEST_TIMEOUT_MS]):
         remedy = f"use a separate account with ALTER ROLE ... SET {name} = '2s' or more"
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
@@ -193,16 +200,17 @@ def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Co
     if not link.pgconn.used_password or not (end := _names(link, PASSWORD, demand.run_s)):
         return
     expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
-    if not rotation.current_user(route.password_file):
+    can_be_rotated = bool(rotation.current_user(route.password_file))
+    if not can_be_rotated:
         yield Obstacle(f"{expires}; extend its VALID UNTIL, or keep a leased account's current URL in a `file:`")
-    elif link.execute("SELECT WHERE current_user = session_user").rowcount:
+    elif link.execute("SELECT WHERE current_user = session_user").rowcount:  # it has not switched to a lasting role
         owner = "it would own our tables, which keeps it from being dropped"
         yield Obstacle(f"{expires}; extend its VALID UNTIL. If it is leased, {owner}, so add `ALTER ROLE ... SET role`")
     else:
         yield Concern(f"{expires}; its file must name the next account by then")
 
 
-def _free_sessions(link: Link, budget: int) -> Iterator[Concern]:
+def _check_free_sessions(link: Link, budget: int) -> Iterator[Concern]:
     [(name, limit, free)] = link.execute(FREE_SESSIONS)
     summary = f"{name} is {limit}, which leaves {max(free, 0)} connections"
     if free < SESSIONS:
@@ -212,20 +220,22 @@ def _free_sessions(link: Link, budget: int) -> Iterator[Concern]:
         yield Concern(f"{summary}; our clients may hold {budget} during an outage, so lower connection_budget")
 
 
-def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
+def _try_scratch_tables(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
     """Create, fill and drop the tables in a transaction that is rolled back, and see what reacts."""
-    triggers = _optional(link, EVENT_TRIGGERS)
+    triggers = _names_if_allowed(link, EVENT_TRIGGERS)
     try:
         with link.transaction(force_rollback=True):
             link.execute("SET LOCAL lock_timeout = '5s'")
             for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
                 link.execute(route.sql(statement).encode(), {"run": "check"})
-            _enter_schema(link, route)
-            published = _optional(link, PUBLICATIONS, route.tables)
+            _use_scratch_schema(link, route)
+            published = _names_if_allowed(link, PUBLICATIONS, route.tables)
             link.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
-            changed = _optional(link, CHANGED_TABLES, route.tables)
+            changed = _names_if_allowed(link, CHANGED_TABLES, route.tables)
     except psycopg.Error as error:
-        yield Obstacle(f"the scratch tables cannot be created and dropped: {one_line(error)}{_cure(error, triggers)}")
+        yield Obstacle(
+            f"the scratch tables cannot be created and dropped: {one_line(error)}{_remedy_suffix(error, triggers)}"
+        )
         return
     if published:
         yield Obstacle(f"the event trigger {triggers} adds new tables to the publication {published}; {ELSEWHERE}")
@@ -235,7 +245,7 @@ def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
         yield Concern(f"the event trigger {triggers} runs whenever the scratch tables are created or dropped")
 
 
-def _cure(error: psycopg.Error, triggers: str) -> str:
+def _remedy_suffix(error: psycopg.Error, triggers: str) -> str:
     """Return the end of a message with the remedy for a failed rehearsal; empty if none is known."""
     if triggers and error.diag.context:
         return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
@@ -245,7 +255,7 @@ def _cure(error: psycopg.Error, triggers: str) -> str:
     return ""
 
 
-def _service(route: PostgresqlRoute) -> Iterator[Concern]:
+def _try_service_sessions(route: PostgresqlRoute) -> Iterator[Concern]:
     """Hold as many sessions through the Service as the clients do, and begin a transaction in each."""
     with ThreadPoolExecutor(1) as pool, ExitStack() as sessions:
         for opened in range(THROUGH_SERVICE):
@@ -258,9 +268,9 @@ def _service(route: PostgresqlRoute) -> Iterator[Concern]:
             except (psycopg.Error, TimeoutError) as error:
                 if isinstance(error, TimeoutError):
                     libpq.cut(link)
-                    answer.exception()
+                    answer.exception()  # waits until the thread has let go of the connection
                 elif not opened and "statement pooling" not in str(error):
-                    raise  # no limit was reached
+                    raise  # even the first session fails, so the cause is not a limit
                 yield Obstacle(_refused_session(opened, error))
                 return
 

@@ -1,7 +1,11 @@
-"""What the user sees of PostgreSQL: its entry in a platform file, how `describe` finds it, and advice on errors.
+"""What the user sees of PostgreSQL: its section in a platform file, how `describe` finds it, and advice on errors.
 
-- `PostgresqlEntry` declares the keys of the entry, and reads them from a connection URL.
-- `SIGNS` lets `chaosblink describe` recognize the servers. To support another operator, add it to `INSTALLERS`.
+A *platform file* is the YAML that tells us where the user's servers are, and an *entry* is one product's section of it.
+
+- `PostgresqlEntry` declares the entry's keys, and reads them from a connection URL. The *caller* is the user who runs
+  our command, and `CALLERS` is their environment. *Protections* are the libpq parameters that guard the password.
+- `SIGNS` lets `chaosblink describe` recognize the servers among pods and containers. To support another operator, add
+  it to `INSTALLERS`.
 - `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
 """
 
@@ -50,7 +54,7 @@ from chaosblink.system.environment import CALLERS
 if TYPE_CHECKING:
     from chaosblink.products.postgresql import callers_settings as _callers_settings
     from chaosblink.products.postgresql import survey
-else:
+else:  # a `Library` is imported at first use, so that psycopg does not slow down every command's start
     _callers_settings = Library("chaosblink.products.postgresql.callers_settings")
     survey = Library("chaosblink.products.postgresql.survey")
 
@@ -63,6 +67,7 @@ _FOR_APIS = (
 )
 """The optional logins and TLS files for the APIs of Patroni and etcd."""
 _PORT = r"(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])"
+"""A number from 1 to 65535."""
 _HOST = r"(?:[\w.-]+|\[[\da-fA-F:]+\])"
 _URL = rf"(?:https?://{_HOST}(?::{_PORT})?(?:/|/patroni)?|{_HOST}:{_PORT})"
 _URLS = rf"{_URL}(?:, ?{_URL})*"
@@ -97,7 +102,8 @@ class PostgresqlEntry(Entry):
         TLS: TLS_SETTING,
         **LIBPQ_SETTINGS,
     }
-    usual_budget, counts_connections = 50, True
+    usual_budget = 50
+    counts_connections = True
     needs_account = True
     account = ("username", "password", "dbname")
     optional_account = (CA, CRL, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
@@ -110,22 +116,22 @@ class PostgresqlEntry(Entry):
 
         The caller's variables and service file count where they protect the password.
         """
-        options, values = url.options, super().from_url(url)
-        values |= {"dbname": options.get("dbname") or url.path or url.username}
-        values |= {"target_session_attrs": "any"} if len(url.hosts) > 1 else {}
-        if (schema := options.get("currentSchema") or options.get("schema") or "public") != "public":
-            as_prisma = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
-            values |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
+        options = url.options
+        values = super().from_url(url)
+        values["dbname"] = options.get("dbname") or url.path or url.username
+        if len(url.hosts) > 1:
+            values["target_session_attrs"] = "any"  # libpq's default
+        schema = options.get("currentSchema") or options.get("schema") or "public"  # JDBC's option, then Prisma's
+        if schema != "public":
+            is_one_schema = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
+            values |= {"schema": schema} if is_one_schema else {"options": f"-c search_path={schema}"}
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
             if re.fullmatch(SECONDS.pattern, options.get(name, "")):
                 values[closest] = str(int(options[name]) * factor)
         own = as_libpq_parameters(options)
         with_environment = _with_callers(own)
-        if (
-            not url.has_port
-            and (port := with_environment.get("port"))
-            and {port} != {str(each) for _, each in url.hosts}
-        ):
+        implied_port = None if url.has_port else with_environment.get("port")
+        if implied_port and {implied_port} != {str(port) for _, port in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
         values |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(with_environment)
         return {name: value for name, value in values.items() if value}
@@ -133,7 +139,9 @@ class PostgresqlEntry(Entry):
     @classmethod
     def from_caller(cls, written: Mapping[str, Any]) -> Values:
         """Protect a password from PGPASSWORD as psql would."""
-        if written["account"].get("password") != "env:PGPASSWORD" or written.keys() & {TLS, "sslmode"}:
+        uses_pgpassword = written["account"].get("password") == "env:PGPASSWORD"
+        states_tls = bool(written.keys() & {TLS, "sslmode"})
+        if not uses_pgpassword or states_tls:
             return {}
         return _protections(_with_callers({}))
 
@@ -148,30 +156,34 @@ class PostgresqlEntry(Entry):
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
-        """Verify the servers if there is a CA, and mark the run's tables as scratch."""
+        """Return our clients' settings and secrets. They verify the servers if there is a CA."""
         values = _with_prismas_ca(values)
-        by_ca = "verify-ca" if CA in values else "prefer"
-        mode = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, "")) or values.get("sslmode", by_ca)
+        default_mode = "verify-ca" if CA in values else "prefer"
+        mode_of_tls_key = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, ""))
+        mode = mode_of_tls_key or values.get("sslmode", default_mode)
         settings, secrets = super().for_clients(with_system_ca(values, mode.startswith("verify")), host)
         return settings | {"tables": TABLES, "sslmode": mode}, secrets
 
 
 def _with_callers(own: Values) -> Values:
     """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
-    if "service" not in own and not any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS):
+    has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS)
+    if "service" not in own and not has_variables:
         return own
     protections = _callers_settings.resolved(
         {name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own}
     )
-    unused = () if protections.get("sslmode") in TLS_MODES else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
+    demands_tls = protections.get("sslmode") in TLS_MODES
+    unused = () if demands_tls else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
     return {name: value for name, value in protections.items() if name not in unused} | own
 
 
 def _protections(parameters: Values) -> Values:
     """Return the settings and files that protect a password; ValueError if our clients cannot follow one."""
-    for name in (name for name, demand in UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
-        step = "remove it from the URL, the service file and the PG* variables"
-        raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
+    for name, demanding_values in UNSUPPORTED.items():
+        if re.fullmatch(demanding_values, parameters.get(name, "")):
+            step = "remove it from the URL, the service file and the PG* variables"
+            raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
     protections = {
         CA if name == "sslrootcert" else name: parameters[name] for name in SECURITY_PARAMETERS if parameters.get(name)
     }
@@ -179,7 +191,9 @@ def _protections(parameters: Values) -> Values:
         protections.pop("sslmode", None)
     elif CA not in protections and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
         protections[CA] = usual
-    return {name: value for name, value in protections.items() if (name, value) != (CA, "system")}
+    if protections.get(CA) == "system":  # libpq's word for the system's CAs, which is no file
+        del protections[CA]
+    return protections
 
 
 def _with_prismas_ca(values: Values) -> Values:
@@ -199,6 +213,7 @@ class PoolerEntry(Entry):
 
 
 CRUNCHY = "postgres-operator.crunchydata.com/"
+# The positional arguments: the name, the selector of its pods, the labels that name a cluster, and further labels.
 INSTALLERS = (
     Installer(
         "CloudNativePG",
@@ -256,7 +271,7 @@ class PostgresqlSigns(Signs):
         return survey.members(servers)
 
     def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
-        """Complete an account of which the password is known."""
+        """Propose the user and the database for a container that shows its password but not these."""
         missing = [
             name
             for name in ("username", "dbname")
@@ -324,7 +339,8 @@ class PostgresqlAdvice(Advice):
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
                 "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients.",
             )
-        if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
+        lost_in_failover = failure.lost_writes and not failure.restarted
+        if not lost_in_failover or settings.get("replication") != "asynchronous":
             return
         name = SYNC_STANDBY_NAMES if settings.get(SYNC_STANDBY_NAMES) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."

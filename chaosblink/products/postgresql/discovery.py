@@ -1,8 +1,11 @@
-"""Finds all members of a PostgreSQL cluster from one address, for `--from URL`.
+"""Finds all members of a PostgreSQL cluster from one address, for the commands' option `--from URL`.
 
 We log in as the user's `psql` would, and take the first of three sources that works: Patroni's API, repmgr's table of
-nodes, or the replication connections, which we follow from server to server. `clusters`, `members` and `cluster_id` are
-called by the engine (`ProductDiscovery` in discovery/members.py).
+nodes, or the replication connections, which we follow from server to server. The result is an *entry*, the section for
+PostgreSQL that the user would otherwise write into a platform file; `keys` are further settings for it.
+
+The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py). A `Member` is a
+name, a host and a port. `CALLERS` is the user's environment.
 """
 
 from __future__ import annotations
@@ -54,7 +57,7 @@ _PATRONI_FILES = {
     "patroni_key": ("PATRONI_CTL_KEYFILE",),
 }
 _ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
-_SELF = f"""
+_ABOUT_ITSELF = f"""
 SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
     host(inet_client_addr()), inet_client_port(), current_setting('port')::int, quote_ident(current_user),
     EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
@@ -119,39 +122,53 @@ class _PatroniCluster(NamedTuple):
 
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster behind a connection URL or Patroni's API."""
-    if url.scheme not in PostgresqlEntry.schemes:
-        name, found, keys = _of_patroni(url)
-        servers = Url("postgresql", [(member.host, member.port) for member in found], "", "", "", {})
-        login = LibpqLogin(replace(servers, hosts=[]), "postgres")
-        if login.checks_names and url.scheme != "https":
-            raise PlatformError(
-                "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
-            )
-        return [login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd(keys))]
+    is_patroni_api = url.scheme not in PostgresqlEntry.schemes
+    return [_cluster_from_patroni_url(url) if is_patroni_api else _cluster_from_connection_url(url)]
+
+
+def _bare_url(scheme: str, hosts: list[tuple[str, int]]) -> Url:
+    return Url(scheme, hosts, username="", password="", path="", options={})
+
+
+def _cluster_from_patroni_url(url: Url) -> Cluster:
+    name, found, keys = _ask_patroni(url)
+    servers = _bare_url("postgresql", [(member.host, member.port) for member in found])
+    login = LibpqLogin(replace(servers, hosts=[]), user="postgres")  # the user has typed none of these hosts
+    if login.checks_names and url.scheme != "https":
+        raise PlatformError(
+            "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
+        )
+    return login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd(keys))
+
+
+def _cluster_from_connection_url(url: Url) -> Cluster:
     login = LibpqLogin(url)
     report = _ask_first_server(login, url)
     if from_patroni := _of_its_patroni(login, report):
         found, keys = from_patroni
     else:
-        found, keys = _of_repmgr(login, report) or _of_replication(login, report, url), {}
-    keys = _with_etcd(keys) if report.has_patroni else keys
-    if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):  # a list or a proxy, as clients use it
+        found = _members_from_repmgr(login, report) or _members_from_replication(login, report, url)
+        keys = {}
+    if report.has_patroni:
+        keys = _with_etcd(keys)
+    is_list_or_proxy = len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found)
+    if is_list_or_proxy:  # then it is the address that applications use
         keys["service"] = [authority(*each) for each in url.hosts]
     elif login.checks_names:  # its certificate has the name that the user typed
         found = [
             member._replace(host=report.asked.host) if is_a_member(*url.hosts[0], [member]) else member
             for member in found
         ]
-    return [login.cluster(report.cluster if report.has_patroni else "", found, keys)]
+    return login.cluster(report.cluster if report.has_patroni else "", found, keys)
 
 
 def cluster_id(servers: Postgresql, instance: Instance) -> str:
     """Return the system identifier."""
     with read_only_transaction(servers, instance, servers.credentials()) as link:
-        return _system(link)
+        return _system_identifier(link)
 
 
-def _system(link: psycopg.Connection[Any]) -> str:
+def _system_identifier(link: psycopg.Connection[Any]) -> str:
     """Return the system identifier, or nothing. The right is tested first, because a refusal would be logged."""
     try:
         if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
@@ -163,8 +180,10 @@ def _system(link: psycopg.Connection[Any]) -> str:
 
 def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
     """Return the primary, and the standbys that the servers feed."""
+    if servers.name != Postgresql.name:  # a pooler has no members
+        return []
     found = []
-    for instance in answering if servers.name == Postgresql.name else ():  # a pooler has none
+    for instance in answering:
         with servers.client(instance) as link:
             found += [Member(instance.name) for _ in link.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")]
             found += [Member(name, host or "") for name, host in link.execute(_STREAMING_STANDBYS)]
@@ -192,9 +211,11 @@ def _ask_first_server(login: LibpqLogin, url: Url) -> _ServerReport:
 def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
     """Ask one server about itself and its neighbours."""
     with login.reading(at.host, at.port) as link:
-        report = _ServerReport(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
-        ends = (report.host or "", report.port), (report.client or "", report.client_port or 0)
-        report = replace(report, is_here=own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
+        report = _ServerReport(at, [], [], _system_identifier(link), *link.execute(_ABOUT_ITSELF).fetchall()[0])
+        server_end = (report.host or "", report.port)
+        client_end = (report.client or "", report.client_port or 0)
+        is_here = own_machine.has_connection(server_end, client_end) or runs_here("postgres|postmaster", at)
+        report = replace(report, is_here=is_here)
         with suppress(*libpq.REFUSALS):
             report.standbys.extend(
                 report.reached(host, report.port, name) for name, host in link.execute(_STREAMING_STANDBYS).fetchall()
@@ -203,7 +224,7 @@ def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
     return report
 
 
-def _of_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
+def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
     """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use."""
     files = {key: CALLERS.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
     logins = {
@@ -213,17 +234,18 @@ def _of_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
     def ask(host: str, port: int) -> _PatroniCluster:
         account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
         api = f"{url.scheme}://{authority(host, port)}"
-        if (page := client.get(f"{api}/cluster")).status_code == 401 and may_log_in and all(logins.values()):
+        page = client.get(f"{api}/cluster")
+        if page.status_code == 401 and may_log_in and all(logins.values()):
             page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
             account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
             if page.status_code == 401:
                 raise _Refused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
         if page.status_code == 401:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
-        known = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
+        listed = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
         asked = Member("", host, port)
-        is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, known)
-        found = located(map(_patroni_member, known), asked, is_here)
+        is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, listed)
+        found = located(map(_patroni_member, listed), asked, is_here)
         return _PatroniCluster(page.json().get("scope", ""), found, {"patroni_api": api, "account": account})
 
     with web_client(url.scheme, *files.values()) as client:
@@ -231,7 +253,7 @@ def _of_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
 
 
 def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[dict[str, Any]]) -> bool:
-    """Return whether a request has reached a member that runs on this machine, which then has the same start time."""
+    """Return whether a request has reached, through a proxy, a member on this machine. Its start time tells."""
     apis = [httpx.URL(each["api_url"]) for each in known if each.get("api_url")]
     if local := [api for api in apis if runs_here(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
         with suppress(httpx.HTTPError, LookupError, ValueError):
@@ -264,29 +286,34 @@ def _of_its_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Memb
     Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
     address, so Patroni's own login is sent only with TLS.
     """
-    schemes = ("https",) if login.checks_names else ("http", "https")
-    for scheme in schemes if report.has_patroni and report.own.host else ():
+    if not (report.has_patroni and report.own.host):
+        return None
+    for scheme in ("https",) if login.checks_names else ("http", "https"):
+        # A certificate probably has the name that the user typed, so try that first if it is this server's.
         by_name = scheme == "https" and report.own.host in names.addresses(report.asked.host)
-        for host in dict.fromkeys([report.asked.host if by_name else report.own.host, report.own.host]):
+        hosts = [report.asked.host, report.own.host] if by_name else [report.own.host]
+        for host in dict.fromkeys(hosts):
             try:
-                _, found, keys = _of_patroni(Url(scheme, [(host, PATRONI_PORT)], "", "", "", {}), scheme == "https")
+                _, found, keys = _ask_patroni(_bare_url(scheme, [(host, PATRONI_PORT)]), may_log_in=scheme == "https")
             except ConnectionError as error:
                 if re.search("timed out|refused", str(error)):
-                    return None
+                    return None  # nothing listens there; after any other error, the next attempt may work
             except _Refused:
                 raise
             except PlatformError:
                 return None
             else:
-                return (found, keys) if any(member.port == report.port for member in found) else None
+                is_this_cluster = any(member.port == report.port for member in found)
+                return (found, keys) if is_this_cluster else None
     return None
 
 
-def _of_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Member]:
+def _members_from_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Member]:
     """Return the members in repmgr's table; none if there is no such table, or if one is out of reach."""
     if not report.repmgr_database:
         return []
-    with suppress(psycopg.Error, KeyError), login.reading(*report.asked[1:], report.repmgr_database) as link:
+    asked = report.asked
+    with suppress(psycopg.Error, KeyError), login.reading(asked.host, asked.port, report.repmgr_database) as link:
         nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
         found = [
             report.reached(str(conninfo["host"]), int(conninfo.get("port") or Postgresql.port), name)
@@ -296,47 +323,63 @@ def _of_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Member]:
     return []
 
 
-def _of_replication(login: LibpqLogin, first: _ServerReport, url: Url) -> list[Member]:
+def _members_from_replication(login: LibpqLogin, first: _ServerReport, url: Url) -> list[Member]:
     """Return the members that the replication leads to; PlatformError if some cannot be located.
 
     No server knows the port on which its standby listens, so we try the server's own.
     """
-    given = [Member("", *each) for each in url.hosts]
-    answers, errors = _crawl(login, first, given)
-    silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
-    found = [report.asked for report in answers] + [
-        at for at, error in errors.items() if at in given and not isinstance(error, ConnectionError)
-    ]
-    streaming = [standby for report in answers for standby in report.standbys]
-    has_primary = not all(report.is_standby for report in answers)
-    # Every standby that is fed, and the primary. Without a primary, the topmost standby is fed by none that we see.
+    in_url = [Member("", *each) for each in url.hosts]
+    reports, errors = _crawl(login, first, in_url)
+    found = [report.asked for report in reports]
+    # A server in the URL counts even if it is down. `_crawl` marks one of another cluster with ConnectionError.
+    found += [at for at, error in errors.items() if at in in_url and not isinstance(error, ConnectionError)]
+    streaming = [standby for report in reports for standby in report.standbys]
+    has_primary = not all(report.is_standby for report in reports)
+    # We expect the streaming standbys and the primary. If we have not reached the primary, the standby that streams
+    # from it is missing from `streaming` too.
     expected = len(streaming) + (1 if has_primary else 2)
-    if len(found) < expected:
-        found += [at for at in silent if at not in found and at not in [report.own for report in answers]]
+    if len(found) < expected:  # take addresses that timed out for the missing members
+        timed_out = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
+        own_addresses = [report.own for report in reports]
+        found += [at for at in timed_out if at not in found and at not in own_addresses]
     if len(found) < expected:
         lacking = f"some standbys ({', '.join(member.name for member in streaming)})" if has_primary else "the primary"
-        why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
-        why = why if first.own.host else f" behind the tunnel at {first.asked}"
-        steps = ["name Patroni's API instead"] if first.has_patroni and first.own.host else []
-        steps.append("list every server in the URL, as in db1,db2:5433")
-        if first.own.host and not (first.upstream or any(member.host for member in streaming)):
-            steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
-        raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
+        raise PlatformError(f"{lacking} could not be located{_why_not_located(first, streaming, errors)}")
     return found
+
+
+def _why_not_located(first: _ServerReport, streaming: list[Member], errors: dict[Member, BaseException]) -> str:
+    """Return the end of the message about missing members: the cause, and what the user can do."""
+    list_them = "list every server in the URL, as in db1,db2:5433"
+    is_behind_tunnel = not first.own.host
+    if is_behind_tunnel:
+        return f" behind the tunnel at {first.asked}; {list_them}"
+    cause = f" ({one_line(next(iter(errors.values())))})" if errors else ""
+    steps = ["name Patroni's API instead", list_them] if first.has_patroni else [list_them]
+    sees_addresses = first.upstream or any(member.host for member in streaming)
+    if not sees_addresses:
+        steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
+    return f"{cause}; {', or '.join(steps)}"
 
 
 def _crawl(
     login: LibpqLogin, first: _ServerReport, given: list[Member]
 ) -> tuple[list[_ServerReport], dict[Member, BaseException]]:
-    """Return each server's answer, if possible from its own address, and the error at each other address."""
-    answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}
+    """Ask every address that a report names, until no new one appears.
+
+    Return one report for each server, if possible from its own address, and the error at each address that failed.
+    """
+    answers = {first.identity: first}
+    errors: dict[Member, BaseException] = {}
+    asked = {first.asked}
     while True:
         named = [
             at._replace(name="")
             for report in answers.values()
             for at in (report.own, *report.upstream, *report.standbys)
         ]
-        if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):
+        due = [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]
+        if not due:
             return list(answers.values()), errors
         asked.update(due)
         with ThreadPoolExecutor(len(due)) as pool:
@@ -344,7 +387,9 @@ def _crawl(
         for at, future in futures.items():
             if error := future.exception():
                 errors[at] = error
-            elif len({(report := future.result()).system, first.system} - {""}) > 1:
+                continue
+            report = future.result()
+            if report.system and first.system and report.system != first.system:
                 errors[at] = ConnectionError(f"{at} belongs to another cluster")
             elif report.identity not in answers or at == report.own:
                 answers[report.identity] = report

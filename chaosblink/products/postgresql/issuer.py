@@ -1,7 +1,7 @@
 """Finds the one CA in a large file that a server's certificate needs, and the name that it was issued for.
 
 libpq reads its file of CAs for each connection. With the system's CAs or a provider's bundle, that would block the
-prober for tens of milliseconds each time.
+event loop of our health queries for tens of milliseconds each time.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ def narrowed(ca_file: str, host: str, port: int) -> str:
             return ca_file
         with _handshake(ca_file, host, port) as secured:
             root = secured._sslobj.get_verified_chain()[-1]  # type: ignore[attr-defined]  # public since 3.13
-        write_private(only := Path(f"{ca_file}-{os.getpid()}"), root.public_bytes().encode())
+        only = Path(f"{ca_file}-{os.getpid()}")
+        write_private(only, root.public_bytes().encode())
     except OSError:
         return ca_file
     return str(only)
@@ -53,6 +54,6 @@ def _handshake(ca_file: str, host: str, port: int) -> Iterator[ssl.SSLSocket]:
     context.load_verify_locations(ca_file)
     with socket.create_connection((host, port), PATIENCE_S) as plain:
         plain.sendall(SSL_REQUEST)
-        plain.recv(1)
+        plain.recv(1)  # the server's yes or no; after a no, the handshake fails
         with context.wrap_socket(plain, server_hostname=host) as secured:
             yield secured

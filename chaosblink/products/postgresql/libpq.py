@@ -7,7 +7,8 @@ Compared with `psycopg.connect`, such a connection
 - detects a dead peer within seconds;
 - accepts a certificate with any of the servers' names, if it reaches a server by its address.
 
-The *service* is the address that applications use, and a `PostgresqlRoute` is all that a client needs to reach it.
+The *service* is the address that applications use, and a `PostgresqlRoute` is all that a client needs to reach it. A
+`Service` has the settings and secrets from the user's platform file. `options` are libpq's connection parameters.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ _ENGLISH = re.compile("authentication failed|too many|does not exist|is not |den
 _environment_lock = threading.Lock()
 _hidden_variables: dict[str, str] = {}
 """The PG* variables that `own_settings` has taken out of the environment."""
-_inside = 0
+_hiding_count = 0
 """How many threads or tasks are within `own_settings`."""
 _name_in_certificate: dict[tuple[str, str], str] = {}
 """By address and port, the name that a server's certificate had last."""
@@ -95,24 +96,25 @@ def secured(sslmode: str, ca_file: str) -> dict[str, str]:
     return {"sslmode": sslmode, "sslrootcert": ca_file} if sslmode else {}
 
 
-def _of_service(service: Service) -> dict[str, str]:
+def _extra_parameters(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
-    attributes = service.value("target_session_attrs", "read-write" if service.has(LISTED) else "")
+    default_attributes = "read-write" if service.has(LISTED) else ""  # in a list of hosts, search for the primary
+    attributes = service.value("target_session_attrs", default_attributes)
     further = {"options": service.value("options"), "target_session_attrs": attributes}
     further |= {name: service.value(name) for name in PROTECTIONS}
     further |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
     return {name: value for name, value in further.items() if value}
 
 
-def _towards(own: dict[str, str], is_service: bool) -> dict[str, str]:
+def _for_destination(own: dict[str, str], is_service: bool) -> dict[str, str]:
     """Return a service's parameters. For a single server, which may be a standby, drop `target_session_attrs`."""
     return {name: value for name, value in own.items() if is_service or name != "target_session_attrs"}
 
 
 def for_service(service: Service, address: str, port: int) -> dict[str, str]:
     """Return the parameters that a service's description adds for a connection to this address."""
-    own = secured(service.value("sslmode"), service.ca_file) | _of_service(service)
-    return _towards(own, (address, port) == (service.address, service.port))
+    own = secured(service.value("sslmode"), service.ca_file) | _extra_parameters(service)
+    return _for_destination(own, (address, port) == (service.address, service.port))
 
 
 def with_addresses(options: dict[str, Any]) -> dict[str, Any]:
@@ -121,8 +123,11 @@ def with_addresses(options: dict[str, Any]) -> dict[str, Any]:
     if "hostaddr" in options or all(not host or host.startswith("/") or names.is_address(host) for host in hosts):
         return options
     ports = str(options.get("port", "")).split(",")
-    places = zip(hosts, ports * len(hosts) if len(ports) == 1 else ports, strict=True)
-    found = [(host, address, port) for host, port in places for address in names.addresses(host)]
+    if len(ports) == 1:
+        ports *= len(hosts)
+    found = [
+        (host, address, port) for host, port in zip(hosts, ports, strict=True) for address in names.addresses(host)
+    ]
     if not found:
         raise psycopg.OperationalError(f"{options['host']} has no address")
     host_list, address_list, port_list = (",".join(column) for column in zip(*found, strict=True))
@@ -136,16 +141,16 @@ def own_settings() -> Iterator[None]:
     Parameters alone are not enough, because nothing overrides PGSERVICE, PGTZ and PGDATESTYLE. The variables are
     restored afterwards, for programs that the caller's experiments start.
     """
-    global _inside
+    global _hiding_count
     with _environment_lock:
-        _inside += 1
+        _hiding_count += 1
         _hidden_variables.update({name: os.environ.pop(name) for name in list(os.environ) if name.startswith("PG")})
     try:
         yield
     finally:
         with _environment_lock:
-            _inside -= 1
-            if not _inside:
+            _hiding_count -= 1
+            if not _hiding_count:
                 os.environ.update(_hidden_variables)
                 _hidden_variables.clear()
 
@@ -172,11 +177,11 @@ def connect(**options: Any) -> psycopg.Connection[Any]:
 
     No statement is prepared, and a refused password is not tried on the next host.
     """
-    return connect_to_first_host(options, _servers_names())
+    return connect_to_first_host(options, _permitted_certificate_names())
 
 
 def connect_to_first_host(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
-    """Try each host in turn, and stop at one that refuses the password."""
+    """Try each host in turn, and stop at one that refuses the password. `permitted` are names for a certificate."""
     located = with_addresses(options)
     *earlier, last = split_by_host(located) if "," in str(located.get("host")) else [located]
     for one in earlier:
@@ -199,7 +204,7 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
             own_settings(),
             translate_login_refusal(options),
         ):
-            return psycopg.connect(**_complete(options, permitted), autocommit=True, prepare_threshold=None)
+            return psycopg.connect(**_final_parameters(options, permitted), autocommit=True, prepare_threshold=None)
 
     try:
         return attempt()
@@ -211,11 +216,11 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
 
 async def connect_async(**options: Any) -> Connection:
     """As `connect`, for asyncio."""
-    permitted = _servers_names()
+    permitted = _permitted_certificate_names()
 
     async def attempt() -> Connection:
         with own_settings(), translate_login_refusal(options):
-            complete = _complete(options, permitted)
+            complete = _final_parameters(options, permitted)
             return await psycopg.AsyncConnection.connect(**complete, autocommit=True, prepare_threshold=None)
 
     try:
@@ -226,12 +231,12 @@ async def connect_async(**options: Any) -> Connection:
     return await attempt()
 
 
-def _servers_names() -> list[str]:
+def _permitted_certificate_names() -> list[str]:
     return [name for name in os.environ.get(NAMES_VARIABLE, "").split(",") if name]
 
 
-def _complete(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
-    """Return all parameters for libpq, with the name that it shall demand of a server at an address."""
+def _final_parameters(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
+    """Return all parameters for libpq. If `_learn_name` knows the certificate's name, libpq gets it as `host`."""
     name = _name_in_certificate.get((str(options.get("host")), str(options.get("port"))))
     named = {"host": name, "hostaddr": options["host"]} if name in permitted else {}
     return for_libpq() | with_addresses(options) | named
@@ -247,7 +252,10 @@ def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
 
 
 def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
-    """Put a newer account into the options if this error has refused the old one. Return whether there is one."""
+    """After a refused login, reread the password's `file`, and return whether the account has been rotated.
+
+    `refused` has the parameters of that login. The new user and password are put into `options`.
+    """
     if not _ACCOUNT_ENDED.search(str(error)):
         return False
     newer = {"user": rotation.renewed_user(file, refused["user"])}
@@ -257,7 +265,10 @@ def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], e
 
 
 def account_of(service: Service) -> tuple[str, str, str]:
-    """Return the current user, database and password. The user is renewed first, so it is read last."""
+    """Return the current user, database and password.
+
+    A rotation stores the new user first. Reading it last means that a new password never goes with an old user.
+    """
     password = service.value("password")
     user = rotation.current_user(service.files.get("password", "")) or service.value("username")
     return user, service.value("dbname"), password
@@ -307,15 +318,14 @@ class PostgresqlRoute(Route):
         return parameters(address, port, user, self.database, password) | self.own(address, port)
 
     def credentials(self) -> tuple[str, str]:
-        """Return the current user and password. The user is renewed first, so it is read last."""
+        """Return the current user and password, read in the same order as in `account_of`."""
         password = secret(self.password_file)
         return rotation.current_user(self.password_file) or self.user, password
 
     def own(self, address: str, port: int) -> dict[str, str]:
         """Return the parameters that the description adds for a connection to this address."""
-        return _towards(
-            secured(self.sslmode, self.ca_file) | self.further, (address, port) == (self.address, self.port)
-        )
+        is_service = (address, port) == (self.address, self.port)
+        return _for_destination(secured(self.sslmode, self.ca_file) | self.further, is_service)
 
     def connect(self, server: Instance | None = None) -> psycopg.Connection[Any]:
         """Connect to one server, or else through the service."""
@@ -336,7 +346,7 @@ class PostgresqlRoute(Route):
             tables=service.value("tables"),
             sslmode=service.value("sslmode"),
             ca_file=service.ca_file,
-            further=_of_service(service),
+            further=_extra_parameters(service),
             listed=service.has(LISTED),
             schema="" if "search_path" in service.value("options") else service.value("schema"),
         )

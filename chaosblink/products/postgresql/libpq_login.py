@@ -1,6 +1,7 @@
 """Logs in to PostgreSQL as the user's own `psql` would, while `--from URL` searches for the members of a cluster.
 
-The same login then becomes the account in the cluster's entry for a platform file.
+The same login then becomes the account in the cluster's *entry*: the section of a platform file that says where the
+servers are, and how to log in.
 """
 
 from __future__ import annotations
@@ -39,28 +40,34 @@ class LibpqLogin:
     """The account that libpq would use: from the URL, its service file, its variables and its password file."""
 
     def __init__(self, url: Url, user: str = "") -> None:
-        """`user` takes the place of the caller's own name."""
+        """`user` is the default if neither the URL nor the environment names one; without it, the login name is."""
         try:
-            own = as_libpq_parameters(url.options)
-            usual = callers_settings.resolved(
-                {key: own[key] for key in ("service", "passfile", *SECURITY_PARAMETERS) if key in own}
-            )
-            user = url.username or usual.get("user") or user or getpass.getuser()
-            options = {key: usual[key] for key in SECURITY_PARAMETERS if key in usual} | own
-            path = url.path or usual.get("dbname", "")
-            self._values = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
+            in_url = as_libpq_parameters(url.options)
+            deciding = ("service", "passfile", *SECURITY_PARAMETERS)
+            resolved = callers_settings.resolved({key: in_url[key] for key in deciding if key in in_url})
+            user = url.username or resolved.get("user") or user or getpass.getuser()
+            options = {key: resolved[key] for key in SECURITY_PARAMETERS if key in resolved} | in_url
+            database = url.path or resolved.get("dbname", "")
+            self._values = PostgresqlEntry.from_url(replace(url, username=user, path=database, options=options))
+            """The entry's settings, and the paths of its TLS files."""
         except ValueError as error:
             raise PlatformError(str(error)) from None
-        self.password = self._values.pop("password", "") or usual.get("password", "")
-        self._passfile, self._given = usual.get("passfile"), [host for host, _ in url.hosts]
+        self.password = self._values.pop("password", "") or resolved.get("password", "")
+        self._passfile = resolved.get("passfile")
+        self._typed_hosts = [host for host, _ in url.hosts]
         self._mode = self._values.get("sslmode", "verify-ca" if CA in self._values else "prefer")
         self.checks_names = self._mode == "verify-full"
         if self._mode.startswith("verify") and CA not in self._values:
-            # Anybody can get a certificate from a public CA, so those count only together with the name.
-            files = (CALLERS.get("SSL_CERT_FILE", ""), *(BUNDLES if self.checks_names else ()))
-            if not (found := next((file for file in files if Path(file).is_file()), "")):
-                raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
-            self._values[CA] = found
+            self._values[CA] = self._default_ca_file()
+
+    def _default_ca_file(self) -> str:
+        """Return the user's SSL_CERT_FILE, or else the system's bundle of public CAs."""
+        # Anybody can get a certificate from a public CA, so those count only together with the name.
+        public_bundles = BUNDLES if self.checks_names else ()
+        for file in (CALLERS.get("SSL_CERT_FILE", ""), *public_bundles):
+            if Path(file).is_file():
+                return file
+        raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
 
     @contextmanager
     def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
@@ -69,14 +76,16 @@ class LibpqLogin:
         options = libpq.parameters(host, port, values["username"], database or values["dbname"], self.password)
         options |= libpq.secured(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
         options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
-        with closing(libpq.connect_to_first_host(options, [] if host in self._given else self._given)) as link:
+        # We reach a discovered server by its address. Its certificate may have any name that the user has typed.
+        permitted_names = [] if host in self._typed_hosts else self._typed_hosts
+        with closing(libpq.connect_to_first_host(options, permitted_names)) as link:
             self.password = link.info.password or ""
             link.execute(BEGIN)
             yield link
             link.execute("ROLLBACK")
 
     def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
-        """Return the cluster of these members, with `more` keys in its entry."""
+        """Return the cluster of these members, with `more` keys in its entry. The entry only refers to secrets."""
         settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
         files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
         account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}

@@ -27,6 +27,7 @@ TIMEOUTS = {
 CRL = "sslcrl"
 NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
 """The environment variable that tells our client processes which names a server's certificate may have."""
+# A `Setting` is a description for error messages and a pattern. With `in_cluster=False`, Kubernetes entries lack it.
 _TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
 PROTECTIONS = {
     "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
@@ -74,18 +75,25 @@ OTHER_DRIVERS = {
 
 def as_libpq_parameters(options: Mapping[str, str]) -> Values:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
-    pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
-    native = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
+    native = {}
+    translated = {}  # by the other driver's option and its value
+    for name, value in options.items():
+        option = (name, value.lower() if name == "ssl" else value)
+        if option in OTHER_DRIVERS:
+            translated[option] = OTHER_DRIVERS[option]
+        else:
+            native[name] = value
     refuse_unknown_security(native, (*SECURITY_PARAMETERS, *UNSUPPORTED, *_HARMLESS))
-    meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
-    parameters = {name: value for each in (*meanings, native) for name, value in each.items()}
     if native.get("sslmode", "prefer") not in SSLMODES:
         raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
-    # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
-    ssl_true_yields = native.get("sslmode") in TLS_MODES
-    others = (
-        OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (ssl_true_yields and pair == ("ssl", "true"))
-    )
-    if modes := [each["sslmode"] for each in (*others, native) if "sslmode" in each]:
+    parameters = {name: value for meaning in (*translated.values(), native) for name, value in meaning.items()}
+
+    # Drivers disagree about which of two modes counts, so we take the strictest. The exception is JDBC's ssl=true,
+    # which yields to an sslmode that demands TLS too.
+    if native.get("sslmode") in TLS_MODES:
+        translated.pop(("ssl", "true"), None)
+    if modes := [meaning["sslmode"] for meaning in (*translated.values(), native) if "sslmode" in meaning]:
         parameters["sslmode"] = max(modes, key=SSLMODES.index)
-    return parameters | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})
+    if options.get("sslrootcert") == "system":
+        parameters["sslrootcert"] = "system"
+    return parameters

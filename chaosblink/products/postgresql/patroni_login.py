@@ -1,7 +1,8 @@
 """Decides whether Patroni's API may get its password.
 
 If the user demands TLS or a verified name for the database, or lists the API with `https`, the API's login gets the
-same protection.
+same protection. `service` has the user's settings: `patroni_api` lists ports or URLs, and `CERTIFIED_NAMES` the names
+that the servers' certificates may have.
 """
 
 from __future__ import annotations
@@ -24,10 +25,13 @@ def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
     before the request is sent.
     """
     listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
-    schemes, mode = {url.scheme for url in listed}, service.value("sslmode")
-    if api.scheme == "http" and "http" not in schemes and (schemes or mode in TLS_MODES):
+    schemes = {url.scheme for url in listed}
+    mode = service.value("sslmode")
+    demands_tls = "http" not in schemes and (schemes or mode in TLS_MODES)
+    if api.scheme == "http" and demands_tls:
         raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
-    if not service.has(CERTIFIED_NAMES) or not ("https" in schemes or mode == "verify-full"):
+    demands_name = "https" in schemes or mode == "verify-full"
+    if not service.has(CERTIFIED_NAMES) or not demands_name:
         return {}
     names = [*(url.host for url in listed), *service.value(CERTIFIED_NAMES).split(",")]
 

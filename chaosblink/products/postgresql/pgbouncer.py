@@ -1,4 +1,8 @@
-"""Asks a PgBouncer at the clients' address which server it connects to. It never follows a failover by itself."""
+"""Asks a PgBouncer at the clients' address which server it connects to, for the rule `postgresql-service`.
+
+PgBouncer never follows a failover by itself. If it names the present primary's own address, clients are cut off after
+one. The *service* is the address that applications use.
+"""
 
 from __future__ import annotations
 
@@ -46,11 +50,13 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
 
     A proxy in front of it may choose among several.
     """
-    place, (user, database, password) = (servers.service.address, servers.service.port), servers.credentials()
+    place = servers.service.address, servers.service.port
+    user, database, password = servers.credentials()
     options = libpq.parameters(*place, user, database, password) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
         pid, is_beside = link.execute(_SESSION).fetchall()[0]
-        if pid == link.info.backend_pid:  # a pooler makes up its own
+        is_direct = pid == link.info.backend_pid  # a pooler tells its client a made-up process id
+        if is_direct:
             return None
         reached = link.info.hostaddr, link.info.port
     try:
@@ -60,7 +66,8 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
             why = "the service is a PgBouncer, and the account may not ask which server it connects to"
             raise NotChecked(why, f"add {user} to its stats_users") from None
         return None  # it is another pooler, or its console has other accounts
-    if any((row["local_addr"], row["local_port"]) == reached for row in clients):
+    has_no_proxy_in_front = any((row["local_addr"], row["local_port"]) == reached for row in clients)
+    if has_no_proxy_in_front:
         for row in databases:
             if row["name"] == database and row["host"]:
                 return _Upstream(row["host"], row["port"], is_beside)

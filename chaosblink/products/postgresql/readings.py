@@ -2,7 +2,8 @@
 
 `read_state` fetches all settings and statistics of one server at once, and the rules share that `State`. The account
 may lack the right for a query. That matters only when a rule needs its rows: it then gets `NotChecked`, with the GRANT
-that would help.
+that would help. The *service* is the address that applications use, and the *administrator* is an optional second
+account with more rights.
 """
 
 from __future__ import annotations
@@ -33,9 +34,10 @@ STUCK_S = 30
 """Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
 RESTART_ORDER = "one standby at a time, and the primary after a switchover"
 RELOAD = "`SELECT pg_reload_conf();`"
-HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
+HBA = "pg_hba_file_rules()"
+HBA_IS_NEWER = "pg_stat_file(text, boolean)"
 """Two keys of `QUERIES`: the lines of pg_hba.conf, and whether that file has changed since it was loaded."""
-_OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
+_NOT_FOR_MANAGED_SERVICES = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
 """A managed service is not asked these, because it may refuse them."""
 QUERIES = {
     "pg_settings": """SELECT name, current_setting(name) AS value, source,
@@ -76,8 +78,11 @@ SELECT current_setting('synchronous_commit') AS synchronous_commit,
         ORDER BY EXISTS (SELECT FROM pg_constraint JOIN pg_class referenced ON referenced.oid = confrelid
             WHERE conrelid = pg_class.oid AND confrelid <> conrelid AND referenced.relpersistence = 'u'), 1) AS unlogged
 """
-"""An unlogged table that refers to another comes last, because it cannot be made logged before that one."""
-_OWN = "SELECT quote_ident(current_user) AS name, pg_postmaster_start_time() AS started, now()"
+"""Reads the settings and the unlogged tables as the application's role sees them in its database.
+
+An unlogged table that refers to another comes last, because it cannot be made logged before that one.
+"""
+_ACCOUNT_AND_TIMES = "SELECT quote_ident(current_user) AS name, pg_postmaster_start_time() AS started, now()"
 _FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
 """PgPool then sends a query where it sends writes."""
 
@@ -120,11 +125,14 @@ class State:
     def manager(self) -> str:
         """The failover manager that keeps a session on the server; every account sees the names of sessions."""
         names = [row["application_name"] or "" for row in self.rows("pg_stat_activity")]
-        return PATRONI if any(name.startswith(PATRONI) for name in names) else REPMGR if "repmgr" in names else ""
+        if any(name.startswith(PATRONI) for name in names):
+            return PATRONI
+        return REPMGR if "repmgr" in names else ""
 
 
 @contextmanager
 def read_only_transaction(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
+    """Connect to one server with a user, a database and a password, and yield the connection in a transaction."""
     place = server.address, server.port
     options = libpq.parameters(*place, *account) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
@@ -149,15 +157,18 @@ def strongest_account(servers: Postgresql) -> tuple[str, str, str]:
 
 def read_state(servers: Postgresql, server: Instance) -> State:
     """Return a server's state, as the administrator sees it if there is one."""
-    account, answers = strongest_account(servers), {}
-    with read_only_transaction(servers, server, account) as link:
+    with read_only_transaction(servers, server, strongest_account(servers)) as link:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
         denied = set(functions) - {row["name"] for row in query_rows(link, ALLOWED, functions)}
-        denied |= set(_OF_FAILOVER if servers.service.has(ENDPOINT) else ())
-        for source in (each for each in QUERIES if each not in denied):
-            with suppress(NotChecked):
-                answers[source] = query_rows(link, QUERIES[source])
-        [own] = query_rows(link, _OWN)
+        is_managed_service = servers.service.has(ENDPOINT)
+        if is_managed_service:
+            denied.update(_NOT_FOR_MANAGED_SERVICES)
+        answers = {}
+        for source, query in QUERIES.items():
+            if source not in denied:
+                with suppress(NotChecked):
+                    answers[source] = query_rows(link, query)
+        [own] = query_rows(link, _ACCOUNT_AND_TIMES)
         return State(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
 
 
@@ -169,7 +180,8 @@ def read_application(servers: Postgresql, server: Instance) -> Row:
 
 def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
     """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
-    place, reached = (servers.service.address, servers.service.port), []
+    place = servers.service.address, servers.service.port
+    reached = []
     options = libpq.parameters(*place, *servers.credentials()) | libpq.for_service(servers.service, *place)
     try:
         for _ in range(2):

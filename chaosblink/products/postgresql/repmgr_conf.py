@@ -20,31 +20,35 @@ def parsed(text: str) -> list[tuple[str, str]]:
 
 @dataclass
 class Files:
-    """A server's files. Each function returns None for a path that is missing or cannot be read."""
+    """Reads a server's configuration files. `read` and `names_in` return None for a path that is unreadable."""
 
     read: Callable[[str], str | None]
     names_in: Callable[[str], list[str] | None]
     _opened: int = 0
 
     def settings(self, path: str) -> dict[str, str] | None:
-        """Return a file's settings. An include that cannot be read stays among them."""
+        """Return a file's settings with those that it includes; None if it cannot be read.
+
+        An unreadable include becomes a setting `include` or `include_dir`, so that the rules can report it.
+        """
         self._opened += 1
         if self._opened > _MOST_FILES or (text := self.read(path)) is None:
             return None
         merged: dict[str, str] = {}
         for name, value in parsed(text):
-            place, kind = posixpath.join(posixpath.dirname(path), value), name.lower()
-            if kind == "include_dir":
-                merged |= self._of_folder(place)
-            elif kind not in ("include", "include_if_exists"):
+            place = posixpath.join(posixpath.dirname(path), value)
+            directive = name.lower()
+            if directive == "include_dir":
+                merged |= self._settings_in_folder(place)
+            elif directive not in ("include", "include_if_exists"):
                 merged[name] = value
             elif (included := self.settings(place)) is not None:
                 merged |= included
-            elif kind == "include" or self._opened > _MOST_FILES:
+            elif directive == "include" or self._opened > _MOST_FILES:
                 merged["include"] = place
         return merged
 
-    def _of_folder(self, folder: str) -> dict[str, str]:
+    def _settings_in_folder(self, folder: str) -> dict[str, str]:
         if (names := self.names_in(folder)) is None:
             return {"include_dir": folder}
         merged: dict[str, str] = {}

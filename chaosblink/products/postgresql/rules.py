@@ -1,8 +1,9 @@
 """PostgreSQL's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
 
-A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name. The rules that follow the
-steps of a failover are in `failover/rules.py`.
+A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong. `Present` notes something
+that must survive a fault, and `servers.had` holds those notes after one. `servers.each(reader)` calls a reader for
+every server, and returns the results by name; `compared` does so if there are at least two. An *endpoint* is a managed
+database, of which we reach only the primary. The rules for the steps of a failover are in `failover/rules.py`.
 """
 
 from __future__ import annotations
@@ -63,7 +64,7 @@ _DISPOSABLE = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|cl
 """The tables that ZITADEL and its job queue leave unlogged on purpose."""
 _DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
 """The usual placeholders for an archive_command."""
-_ALIKE = (
+_MUST_BE_EQUAL = (
     "server_version",
     *LIMITS,
     "max_replication_slots",
@@ -89,49 +90,53 @@ _OR_ACCEPT = "to accept the loss instead, put may_lose: 5s into a platform file"
     experiment="postgresql-primary-isolate",
 )
 def synchronous(servers: Servers) -> Found:
-    if "may_lose" in servers.entry:
+    if "may_lose" in servers.entry:  # the user's platform file accepts lost writes
         raise NotApplicable
-    settings, failover = servers.read(read_application, servers.leader), failover_rules.manager_of(servers)
+    settings = servers.read(read_application, servers.leader)
+    cluster = failover_rules.manager_of(servers)
     if name := why_asynchronous(settings):
-        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not failover.name:
+        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not cluster.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, f"{_fix_for_asynchronous(failover, settings) or synchronous.fix}; {_OR_ACCEPT}")
+        yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT}")
     elif not servers.is_endpoint:
-        others = [row for row in _confirming(failover, "potential") if not row["is_standby"]]
+        # An archiver or a subscriber can confirm commits too, but can never be promoted.
+        others = [row for row in _confirming(cluster, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
-            yield Finding(why, f"{_fix_for_asynchronous(failover, settings) or synchronous.fix}; {_OR_ACCEPT}")
+            yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT}")
 
 
-def _confirming(failover: Manager, *also: str) -> list[Row]:
+def _confirming(cluster: Manager, *further_states: str) -> list[Row]:
     """Return the primary's rows of pg_stat_replication for the clients that commits wait for."""
-    return [row for row in failover.senders if row["sync_state"] in ("sync", "quorum", *also)]
+    return [row for row in cluster.senders if row["sync_state"] in ("sync", "quorum", *further_states)]
 
 
-def _fix_for_asynchronous(failover: Manager, settings: Row) -> str:
+def _fix_for_asynchronous(cluster: Manager, settings: Row) -> str:
     """Return how to make commits wait for a standby; empty if the standbys cannot be examined.
 
     The user may paste a command from it, so it has one only if that is safe in the cluster's present state.
     """
     with suppress(NotChecked, ConnectionError):
         if why_asynchronous(settings) != "synchronous_commit":
-            return failover.servers.if_healthy(failover.to_synchronous())
-        if sum(map(is_caught_up, _confirming(failover))) < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
+            return cluster.servers.if_healthy(cluster.to_synchronous())
+        caught_up = sum(map(is_caught_up, _confirming(cluster)))
+        if caught_up < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             return (
                 f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
             )
         account = f"{settings['role']} IN DATABASE {settings['database']}"
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"
-        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {failover.servers.leader.name}"
-        fix += ", which applies to that role's new sessions"
         if settings["source"] == "configuration file":
-            every = ", ".join(server.name for server in failover.servers.answers)
+            every = ", ".join(server.name for server in cluster.servers.answers)
             fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on {every}"
-        fix = failover.state(failover.servers.leader).on_command_line("synchronous_commit") or fix
-        return failover.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
+        else:
+            fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {cluster.servers.leader.name}"
+            fix += ", which applies to that role's new sessions"
+        fix = cluster.state(cluster.servers.leader).on_command_line("synchronous_commit") or fix
+        return cluster.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
     return ""
 
 
@@ -167,11 +172,11 @@ def _fsync(servers: Servers) -> Found:
 def unlogged(servers: Servers) -> Found:
     database = servers.read(read_application, servers.leader)
     if tables := [table for table in database["unlogged"] if not _DISPOSABLE.fullmatch(table)]:
-        more = f" and {len(tables) - 5} more" if tables[5:] else ""
+        more = f" and {len(tables) - 5} more" if len(tables) > 5 else ""
         command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
         where = f"in the database {database['database']} on {servers.leader.name}"
         fix = servers.if_healthy(f"{unlogged.fix}: {command} {where}") if _can_be_pasted(tables[0] + where) else ""
-        yield Finding(f"{', '.join(tables[:5])}{more} {'are' if tables[1:] else 'is'} unlogged", fix)
+        yield Finding(f"{', '.join(tables[:5])}{more} {'are' if len(tables) > 1 else 'is'} unlogged", fix)
 
 
 @rule(
@@ -184,7 +189,7 @@ def unlogged(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
-    return differences({name: state.settings for name, state in servers.compared(read_state).items()}, _ALIKE)
+    return differences({name: state.settings for name, state in servers.compared(read_state).items()}, _MUST_BE_EQUAL)
 
 
 @rule(
@@ -196,9 +201,11 @@ def same_settings(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def libraries(servers: Servers) -> Found:
-    name, loaded = "shared_preload_libraries", {}
+    name = "shared_preload_libraries"
+    loaded = {}
     for server_name, state in servers.compared(read_state).items():
-        loaded[server_name] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', state.setting(name))))}
+        library_names = re.findall(r'[^\s,"]+', state.setting(name))
+        loaded[server_name] = {name: ",".join(sorted(library_names))}
     return differences(loaded, [name])
 
 
@@ -249,7 +256,8 @@ def _hba_line(row: Row) -> str:
     experiment=_KILL,
 )
 def archiving(servers: Servers) -> Found:
-    primary, states = servers.read(read_state, servers.leader), servers.each(read_state)
+    primary = servers.read(read_state, servers.leader)
+    states = servers.each(read_state)
     modes = {name: _archive_mode(state.settings) for name, state in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
         if primary.settings["archive_mode"] != "off" and _discards(primary.settings) and not servers.had:
@@ -258,7 +266,8 @@ def archiving(servers: Servers) -> Found:
         raise NotApplicable
     yield Present("WAL archiving")
     yield from (f"WAL archiving is not set up on {name}" for name, mode in modes.items() if mode == "off")
-    name, repair = servers.leader.name, "repair archive_command there, and reload; the server's log has the error"
+    name = servers.leader.name
+    repair = "repair archive_command there, and reload; the server's log has the error"
     if failed := primary.rows("pg_stat_archiver"):
         yield Finding(f"WAL archiving fails on {name}, last for {failed[0]['last_failed_wal']}", repair)
     elif primary.answers.get("pg_ls_archive_statusdir()"):
@@ -285,9 +294,8 @@ def _discards(settings: dict[str, str]) -> bool:
     experiment=_KILL,
 )
 def logical_slots(servers: Servers) -> Found:
-    if not (
-        slots := [row["slot_name"] for row in servers.read(read_state, servers.leader).rows("pg_replication_slots")]
-    ):
+    slots = [row["slot_name"] for row in servers.read(read_state, servers.leader).rows("pg_replication_slots")]
+    if not slots:
         raise NotApplicable
     yield from (Present(f"the logical slot {slot}") for slot in slots)
     copies = {

@@ -1,8 +1,11 @@
-"""PostgreSQL and its poolers as components: how the engine asks for their roles, their health and their limits.
+"""How the engine asks PostgreSQL and its poolers for their roles, their health and their longest expected outage.
 
-`Postgresql` and `Pooler` implement `Server`, whose docstrings explain each method. A run asks for the role many times a
-second, and checks before and after each fault that the cluster is redundant. An application's account is enough. With
-an administrator's, the checks go deeper.
+`Postgresql` and `Pooler` implement the engine's interface `Server`. One object stands for all servers of a cluster, and
+an `Instance` is one of them. A run asks each for its role many times a second: a `Question` is such a query, and an
+`Answer` its parsed result. Before and after each fault, it checks that the cluster is redundant.
+
+`self.service` has the clients' address and the accounts from the user's platform file; `Known` has the same for code
+that runs in another process. An application's account is enough. With an administrator's, the checks go deeper.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ if TYPE_CHECKING:
     import psycopg
 
     from chaosblink.products.postgresql import libpq
-else:
+else:  # a `Library` is imported at first use, so that psycopg does not slow down every command's start
     psycopg, libpq = Library("psycopg"), Library("chaosblink.products.postgresql.libpq")
 
 NOT_RUNNING = "the database system is "
@@ -37,10 +40,11 @@ NOT_RUNNING = "the database system is "
 
 @dataclass(frozen=True, slots=True)
 class Sql(Question):
-    """A query with the account of the component's service, by default as `chaos`; the reply is a list of dicts."""
+    """A query whose reply is a list of dicts. It uses the user's account, or `chaos` on our own test platform."""
 
     query: bytes
     needs: tuple[str, ...] = ("chaos-password",)
+    """The secrets that must be handed to the process that asks."""
     otherwise: bytes = b""
     """The query for a server that refuses a function of the first."""
 
@@ -50,6 +54,7 @@ class Sql(Question):
         return SqlLink(self.query, self.otherwise, instance, known)
 
     def proves_down(self, error: BaseException) -> bool:
+        """Return whether an error shows that the server serves no client, and is not merely slow."""
         return Question.proves_down(self, error) or NOT_RUNNING in str(error)
 
 
@@ -98,8 +103,9 @@ class Postgresql(Server):
     )
     leading = "primary"
     working = ("primary", "standby")
-    intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
-    stages: ClassVar = {
+    intervals: ClassVar = {"persistent": 40, "fresh": 100}  # each commit is flushed by two servers
+    """Milliseconds between the writes of a client that keeps its connection, and of one that reconnects each time."""
+    stages: ClassVar = {  # the log lines that mark the stages of a failover
         DETECTED: ("unable to reconnect to node",),
         PROMOTING: ("received promote request",),
         FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
@@ -124,7 +130,8 @@ class Postgresql(Server):
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
         """Return the role, primary or standby, and whether a standby receives WAL."""
-        row, identity = reply[0], reply[0].get("identity", "")
+        row = reply[0]
+        identity = row.get("identity", "")
         if row["standby"]:
             return Answer("standby", attached=row.get("attached", True), identity=identity)
         return Answer("primary", identity=identity)
@@ -164,13 +171,13 @@ class Postgresql(Server):
         return f"{instance.name} {trouble}" if trouble else ""
 
     def answers(self) -> dict[Instance, Answer]:
-        """While one server is awaited, ask only that one.
+        """Return each server's role. While we wait for a single silent server, ask only that one.
 
         Each question costs a server a process. Asked again and again, the others would recover more slowly.
         """
-        for awaited in (server for server in self.instances() if server.name == self._awaited):
-            if not (answer := self.answer(awaited)).role:
-                return {awaited: answer}
+        for server in self.instances():
+            if server.name == self._awaited and not (answer := self.answer(server)).role:
+                return {server: answer}
         answers = super().answers()
         silent = [server.name for server, answer in answers.items() if not answer.role]
         primaries = [server for server, answer in answers.items() if answer.role == self.leading]
@@ -178,13 +185,18 @@ class Postgresql(Server):
         return answers
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
-        """With an administrator, also ask each standby whether it streams and replays."""
+        """Return what is wrong with the standbys; `led` maps the primary to them.
+
+        With an administrator, also ask each standby whether it streams and replays.
+        """
         if not self.has_administrator:
             return super().replication(led)
         [(primary, standbys)] = led.items()
         is_synchronous = self.service.value("standbys") == "synchronous"
         found = self._synchronous(primary, standbys) if is_synchronous else super().replication(led)
-        return found if found.troubles else Findings(list(filter(None, map(self._trouble, standbys))), found.summary)
+        if found.troubles:
+            return found
+        return Findings(list(filter(None, map(self._trouble, standbys))), found.summary)
 
     def _synchronous(self, primary: Instance, standbys: list[Instance]) -> Findings:
         """Check that every standby streams through a slot and counts for synchronous commits."""
@@ -194,8 +206,10 @@ class Postgresql(Server):
                 named = _value(connection, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
             return Findings([f"{primary.name}: {_on_one_line(error)}"])
+        # Match a standby by its application name, or else by its address.
         by_address = {name_at(standbys, address): state for _, address, *state in senders if address}
-        states = by_address | {name: state for name, _, *state in senders}
+        by_name = {name: state for name, _, *state in senders}
+        states = by_address | by_name
         troubles = [
             f"{server.name} {why}" for server in standbys if (why := _not_synchronous(*states.get(server.name, ())))
         ]
@@ -242,18 +256,19 @@ class Postgresql(Server):
             return super().bound()
         settings = [self._failover_settings(instance) for instance in self.instances()]
         live = {name: max(each[name] for each in settings) for name in settings[0]}
-        monitor, attempts = live["monitor_interval_secs"] * 1000, live["reconnect_attempts"]
-        election = monitor + attempts * live["reconnect_interval"] * 1000 + 2 * monitor
-        reattached = monitor + live["wal_retrieve_retry_interval"]
+        monitor_ms = live["monitor_interval_secs"] * 1000
+        retries_ms = live["reconnect_attempts"] * live["reconnect_interval"] * 1000
+        election_ms = monitor_ms + retries_ms + 2 * monitor_ms
+        reattach_ms = monitor_ms + live["wal_retrieve_retry_interval"]
         return Bound(
-            election + PROMOTION_MS + reattached,
+            election_ms + PROMOTION_MS + reattach_ms,
             "(monitor interval + attempts x reconnect interval + 2 x monitor interval) "
             "+ promotion + (monitor interval + wal_retrieve_retry_interval)",
             {**live, "promotion_ms": PROMOTION_MS},
         )
 
     def waits(self) -> list[Wait]:
-        """Return those of Patroni or repmgr, and that of PgPool."""
+        """Return how long Patroni or repmgr, and PgPool, are configured to wait in a failover."""
         from chaosblink.products.postgresql import waits  # imports client libraries
 
         connect = self.administrator if self.has_administrator else self.client
@@ -298,7 +313,7 @@ class Postgresql(Server):
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
-        if not instance and self.service.has(LISTED):
+        if not instance and self.service.has(LISTED):  # a list of hosts, in which libpq finds the primary
             address = (self.service.address, self.service.port)
         parameters = libpq.parameters(*address, *account) | libpq.for_service(self.service, *address)
         options = f"{parameters.pop('options', '')} -c statement_timeout={int(PATIENCE_S * 1000)}"

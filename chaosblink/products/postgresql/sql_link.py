@@ -2,6 +2,7 @@
 
 The connection is kept between queries. A query that misses its deadline is abandoned by cutting the connection, and a
 budget (`budget.py`) keeps such connections from piling up at a server that hangs.
+`known` has the accounts from the user's platform file. Without one, we use that of our own test platform.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from chaosblink.products.postgresql.libpq import (
 )
 
 _UNANSWERED = 3
-"""The most questions that one process leaves waiting at a server or pooler."""
+"""The most abandoned queries that one process leaves waiting at a server or pooler."""
 
 
 def _has_moved(info: psycopg.ConnectionInfo) -> bool:
@@ -41,13 +42,16 @@ class SqlLink(Link):
     """One query after the other on a kept connection."""
 
     def __init__(self, query: bytes, fallback: bytes, instance: Instance, known: Known) -> None:
-        self._query, self._fallback = query, fallback
-        names.prepare(*(host for host, _ in entrances(instance.address)))
+        """`fallback` replaces the query if the server refuses one of its functions."""
+        self._query = query
+        self._fallback = fallback
+        names.prepare(*(host for host, _ in entrances(instance.address)))  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
             account = account_of(service)
             own = for_service(service, instance.address, instance.port)
         else:
-            account, own = ("chaos", "chaos", known.secret("chaos-password")), {}
+            account = ("chaos", "chaos", known.secret("chaos-password"))  # user, database and password
+            own = {}
         self._parameters = parameters(instance.address, instance.port, *account) | own
         self._password_file = service.files.get("password", "") if service else ""
         self._budgets = Budgets("questions", _UNANSWERED, counts=False)
@@ -63,10 +67,11 @@ class SqlLink(Link):
             # A slow login goes on for the next question, because a busy server would have to start another process.
             if self._login is None or self._login.done():
                 self._login = asyncio.create_task(self._log_in())
+                # Fetch its error, or asyncio would log it if no query waits for this login any more.
                 self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
             self._link = await asyncio.shield(self._login)
         connection = self._link
-        self.abort = lambda: self._abandon(connection)
+        self.abort = lambda: self._abandon(connection)  # the caller calls this when the deadline has passed
         try:
             try:
                 cursor = await connection.execute(self._query)
@@ -85,6 +90,7 @@ class SqlLink(Link):
         cut(asked)
 
     async def _log_in(self) -> Connection:
+        """Connect within the budget. After a refusal, retry if the account has been rotated."""
         try:
             self._link = await self._budgets.connect(connect_async, with_addresses(self._parameters))
         except psycopg.OperationalError as error:
@@ -102,6 +108,7 @@ class SqlLink(Link):
             self._link = None
             if link.lock.locked():
                 cut(link)
-            # A query must leave the event loop first. The budget's copy of its socket would keep waking that forever.
+            # Wait until a running query has ended. Otherwise the event loop would still watch its socket, which the
+            # budget's copy keeps open, and would wake up for it forever.
             async with link.lock:
                 await link.close()

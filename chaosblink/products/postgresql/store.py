@@ -1,8 +1,10 @@
-"""PostgreSQL as a store: the part that lets a run prove that no acknowledged write was lost.
+"""Lets a run prove that PostgreSQL has lost no acknowledged write. It implements the engine's interface `Store`.
 
 During a fault, our writers insert rows with unique ids into a scratch table. Afterwards, the engine takes the primary's
-`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones. The base class
-`Store` explains the other methods.
+`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones.
+
+The *service* is the address that applications use. `_route` has that address and our account, and its `sql` gives each
+table `chaos_...` its real name. The *platform file* lists the user's servers.
 """
 
 from __future__ import annotations
@@ -56,14 +58,18 @@ class Postgresql(Store):
     place_keys = ("dbname",)
     names_servers = finds_stock_writes = True
     lockout_reasons = ("28P01", "28000", "42P01", "login-refused")
+    """Errors that mean our account or table is gone: wrong password, invalid authorization and undefined table."""
 
     def writer(self, path: PathSpec) -> Path:
+        """Return a client that gives up a write at its deadline."""
         return PostgresqlPath(self.spec, path)
 
     def patient_writer(self, path: PathSpec) -> Path:
+        """Return a client that waits for a write as long as the server takes."""
         return PatientPostgresql(self.spec, path)
 
     def stock_client(self, name: str) -> Write:
+        """Return a write through a common library with its default settings."""
         from chaosblink.products.postgresql import applications  # its libraries are slow to import
 
         applications.make_table(self.spec)
@@ -89,8 +95,9 @@ class Postgresql(Store):
         return set()
 
     def wait(self, follower: Instance, position: str | set[str]) -> None:
+        """Wait until a standby has replayed the primary's WAL position, or holds its ids."""
         if isinstance(position, set):
-            with suppress(Timeout):  # its contents then count
+            with suppress(Timeout):  # the comparison that follows reports the missing ids
                 until(lambda: position <= self._held(follower), self.spec.final_read_deadline_s, "its copy", 0.2)
             return
         replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'::pg_lsn"
@@ -111,17 +118,21 @@ class Postgresql(Store):
             return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
 
     def unlisted_leader(self) -> Instance | None:
-        service, known = Instance("", self.name, 0, self._route.address, self._route.port, ""), self.spec.known
+        """Return the service as a server if it now leads to a primary that the platform file does not list."""
+        service = Instance("", self.name, 0, self._route.address, self._route.port, "")
+        known = self.spec.known
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
         [serving] = asking.reply_or_raise(question, service, known, PATIENCE_S)
         for listed in self.servers:
             identity = asking.answer(self.server, listed, known, PATIENCE_S).identity
-            is_there = listed.is_at(serving["address"] or "") and serving["port"] in (listed.port, listed.own_port)
-            if identity == serving["identity"] or (is_there and not identity):
+            same_address = listed.is_at(serving["address"] or "") and serving["port"] in (listed.port, listed.own_port)
+            if identity == serving["identity"] or (same_address and not identity):
                 return None
-        if serving["standby"] or [serving] != asking.reply_or_raise(
-            question, service, known, PATIENCE_S
-        ):  # it has restarted
+        if serving["standby"]:
+            return None
+        # A server's identity is its start time, so a listed server that has just restarted would look unlisted.
+        has_restarted = [serving] != asking.reply_or_raise(question, service, known, PATIENCE_S)
+        if has_restarted:
             return None
         name = authority(serving["address"], serving["port"]) if serving["address"] else serving["identity"]
         if not serving["has_table"]:
@@ -133,6 +144,7 @@ class Postgresql(Store):
         return str(self._ask(instance, "SHOW server_version")[0])
 
     def settings(self, leader: Instance) -> Settings:
+        """Return the settings that decide whether a failover loses commits, for the report."""
         names = ("synchronous_standby_names", "synchronous_commit", "fsync")
         try:
             values = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
@@ -141,12 +153,11 @@ class Postgresql(Store):
         with suppress(*REFUSALS):
             if self._ask(leader, PATRONI_SESSIONS)[0]:
                 values[MANAGED_BY] = PATRONI
-        waits = not postgresql.why_asynchronous(values)
-        return {"replication": "synchronous" if waits else "asynchronous"} | {
-            k: v or "empty" for k, v in values.items()
-        }
+        replication = "asynchronous" if postgresql.why_asynchronous(values) else "synchronous"
+        return {"replication": replication} | {name: value or "empty" for name, value in values.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
+        """Return what speaks against a run on these servers."""
         return postgresql_check.concerns(self._route, leader, self.servers, demand, budget.of(self.spec, self.name))
 
     def check(self, leader: Instance) -> None:
@@ -155,8 +166,9 @@ class Postgresql(Store):
             link.execute("SET synchronous_commit = local")
             link.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
             try:
-                for host, port in entrances(self._route.address, self._route.port) if self._route.listed else ():
-                    self._check_host(replace(leader, address=host, port=port))
+                if self._route.listed:  # the service is a list of hosts
+                    for host, port in entrances(self._route.address, self._route.port):
+                        self._check_host(replace(leader, address=host, port=port))
                 for _ in range(CONNECTIONS):
                     self._commit("INSERT INTO chaos_check VALUES ('')")
             except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable) as error:
@@ -167,7 +179,8 @@ class Postgresql(Store):
 
     def _check_host(self, host: Instance) -> None:
         """Demand the leader's new table on a host of the list, because the clients may write there after a fault."""
-        exists, place = "SELECT to_regclass('chaos_check') IS NOT NULL", authority(host.address, host.port)
+        exists = "SELECT to_regclass('chaos_check') IS NOT NULL"
+        place = authority(host.address, host.port)
         if not self._ask(host, exists)[0]:
             try:
                 until(lambda: self._ask(host, exists)[0], CATCHES_UP_S, "the table arrives", 0.2)

@@ -43,7 +43,8 @@ def ask(door: Door) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     if MONITOR.search(door.commands):
         return Told("postgresql", outsider="it is the monitor of pg_auto_failover")
-    dbname, refusal = next(filter(None, map(door.variables.get, DATABASES)), "postgres"), None
+    dbname = next(filter(None, map(door.variables.get, DATABASES)), "postgres")
+    refusal = None
     for source, username, password in _accounts(door):
         account: dict[str, Any] = {"user": username, "password": password, "dbname": dbname, "passfile": "/nonexistent"}
         account["client_encoding"] = "UTF8"  # or a database in SQL_ASCII answers with bytes
@@ -52,7 +53,8 @@ def ask(door: Door) -> Told | None:
                 host=door.address, port=door.port, connect_timeout=round(ASK_TIMEOUT_S), autocommit=True, **account
             )
         except psycopg.Error as error:
-            if not re.search("FATAL|password", str(error)):
+            is_refused_login = re.search("FATAL|password", str(error))  # otherwise, it is not PostgreSQL or is down
+            if not is_refused_login:
                 return refusal
             refusal = Told("postgresql", lacks={"password": NO_PASSWORD})
             continue
@@ -65,21 +67,21 @@ def ask(door: Door) -> Told | None:
 
 
 def _accounts(door: Door) -> Iterator[tuple[str, str, str]]:
-    """Yield each password's source with its user and its value, and at last no password."""
+    """Yield the source, the user and the password of each account to try. The last has no source and no password."""
     for source, password in door.secrets.items():
-        variable = source.partition(":")[2].removesuffix("_FILE")
+        variable = source.partition(":")[2].removesuffix("_FILE")  # the variable's name follows a colon
         yield source, door.variables.get(USERS.get(variable, "")) or "postgres", password
     yield "", next(filter(None, map(door.variables.get, USERS.values())), "postgres"), ""
 
 
 def _ask_server(link: Link, door: Door) -> Told:
     [(follows, port)] = link.execute("SELECT pg_is_in_recovery(), current_setting('port')::int")
-    waits_s, waiter = _waits(link, door)
+    waits_s, waiter = _failover_wait(link, door)
     cluster = _value(link, "SELECT system_identifier::text FROM pg_control_system()")
     return Told("postgresql", cluster=cluster, leads=not follows, own_port=port, waits_s=waits_s, waiter=waiter)
 
 
-def _waits(link: Link, door: Door) -> tuple[int, str]:
+def _failover_wait(link: Link, door: Door) -> tuple[int, str]:
     """Return the seconds for which the failover manager waits, and its name; 0 if it does not tell."""
     with suppress(ValueError, AttributeError):  # Patroni keeps a copy of the cluster's settings beside the data
         settings = json.loads(_value(link, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
@@ -104,12 +106,14 @@ def _value(link: Link, query: str) -> str:
 
 
 def members(servers: RunningServers) -> Members:
-    """Count the standbys that the file's servers feed, also through each other."""
-    instances, streaming = servers.instances(), []
+    """Return the standbys that stream from a listed server, but are not listed themselves."""
+    instances = servers.instances()
+    streaming = []
     for instance in instances:
         with servers.client(instance) as link:
             streaming += [os.fsdecode(name) or "no name" for (name,) in link.execute(STANDBYS_QUERY)]
-    surplus = max(0, len(streaming) - (len(instances) - 1))
+    listed_standbys = len(instances) - 1
+    surplus = max(0, len(streaming) - listed_standbys)
     # The names that match no listed server come first.
     named = sorted(
         streaming, key=lambda name: any(server.is_at(name) or server.name.endswith(name) for server in instances)

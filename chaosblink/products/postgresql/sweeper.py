@@ -3,6 +3,9 @@
 A commit that waits for a synchronous standby ignores a closed socket and `statement_timeout`; only a cancel or a
 termination ends it (SyncRepWaitForLSN in PostgreSQL's syncrep.c). The sweeper cancels, and the session then finds its
 client gone and exits. It never terminates, because PgPool can take that for a shutdown and start a failover.
+
+A client process forks its *sweeper*, and wakes it through a pipe whenever it abandons a statement. The sweeper then
+runs `SWEEP` on each server. It also keeps an idle session there, the *lifeline*, for as long as the client lives.
 """
 
 from __future__ import annotations
@@ -103,7 +106,7 @@ class Sweeper:
     def running(self, spec: Spec) -> Iterator[None]:
         """Fork the sweeper, which outlives this process. Enter this before any thread or event loop starts."""
         read_end, self._pipe = os.pipe()
-        ended, alive = os.pipe()
+        ended, alive = os.pipe()  # only the sweeper keeps `alive` open, so `ended` becomes readable when it exits
         if not (pid := os.fork()):
             _detach_and_sweep(spec, self.name, read_end, alive)
         os.close(read_end)
@@ -130,13 +133,17 @@ def _sweeper_of(_pid: int) -> Sweeper:
 
 
 def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
-    """Run in the forked process and never return. The run waits for the client's other descriptors to close."""
+    """Run in the forked process and never return.
+
+    The engine waits for the client's pipes to close, so the sweeper must let go of all that it has inherited.
+    """
     try:
         os.setsid()
         nothing = os.open(os.devnull, os.O_RDWR)
-        for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - {2, pipe, alive}:
+        keep = {2, pipe, alive}  # 2 is stderr
+        for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - keep:
             os.dup2(nothing, number)
-        take_precedence()
+        take_precedence()  # raises this process's priority
         asyncio.run(_Sweeping(spec, name).run(pipe))
     except Exception:
         traceback.print_exc(file=sys.stderr)
@@ -151,11 +158,13 @@ class _Sweeping:
         self._spec, self._name = spec, name
         self._client_ended = False
         self._due: set[Instance] = set()
+        """The servers that need another sweep."""
         self._tasks: dict[Instance, asyncio.Task[None]] = {}
         self._lifelines: dict[Instance, Connection] = {}
 
     async def run(self, pipe: int) -> None:
         """Sweep whenever the client writes to the pipe, and a last time when the client ends and so closes it."""
+        # Servers may get new addresses during the run, and the engine publishes those in an address book.
         following = asyncio.create_task(follow(self._spec.book, partial(update_instances, self._spec.instances)))
         reader = asyncio.StreamReader()
         loop = asyncio.get_running_loop()

@@ -3,6 +3,10 @@
 The report uses these `Wait`s to explain an outage, and to name the setting that would shorten it. `of_standby` and
 `of_service` read the settings from servers. `of_patroni`, `of_repmgr` and `of_pgpool` do the sums. A setting that
 cannot be read gives no wait, and that part of an outage stays unexplained.
+
+A `Wait` lasts from `least_ms` to `most_ms`, and `work_ms` allows for the work after it. `says` is the report's sentence
+about it, `settings` would shorten it, and `limit` is advice on changing them. `after` restricts it to one kind of
+failure.
 """
 
 from __future__ import annotations
@@ -67,7 +71,7 @@ def of_standby(target: Target, connect: Callable[[Instance], Connection]) -> lis
 
 
 def of_service(connect: Callable[[], Connection]) -> list[Wait]:
-    """Return PgPool's wait if it is the service; any account may ask it, and any other server refuses the command."""
+    """Return PgPool's wait if the clients' address is a PgPool. Any other server refuses the command."""
     with suppress(psycopg.Error, LookupError, ValueError), connect() as link:
         rows = link.execute("PGPOOL SHOW ALL").fetchall()
         return list(of_pgpool({name: value for name, value, *_ in rows}))
@@ -86,7 +90,10 @@ def _from_patroni(target: Target, server: Instance) -> str:
 
 
 def _kill_spares_patroni(target: Any) -> bool:
-    """Return whether the entry names only PostgreSQL's own process. A container, pod or unit includes Patroni."""
+    """Return whether a kill hits only PostgreSQL, because the platform file names only its pid files.
+
+    Killing a container, a pod or a systemd unit would include Patroni.
+    """
     parts = target.parts
     written = parts["postgresql"].written.get("pid_file") if parts else None
     if written is None:
@@ -104,7 +111,7 @@ def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
     with suppress(ValueError, TypeError, AttributeError):  # the configuration may be anything
         stored = json.loads(configuration)
         renamed = {name.replace("master_", "primary_"): value for name, value in stored.items()}  # before Patroni 3
-        live = PATRONI_DEFAULTS | renamed | stored
+        live = PATRONI_DEFAULTS | renamed | stored  # if both names are set, the new one counts
         seconds = {name: float(live[name]) for name in PATRONI_DEFAULTS}
         values = {name: str(live[name]) for name in PATRONI_DEFAULTS}
         values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}

@@ -4,6 +4,9 @@ A *path* is one way of writing, such as over kept or over new connections. The e
 After an error, `verdict` decides between `fail`, if nothing can have been committed, and `unknown`. Timed paths give up
 after a deadline, and measure the outage. *Patient* paths wait for any answer, and so catch a write that a frozen old
 primary acknowledges late.
+
+The run's `Spec` has the addresses and accounts, and `Kept` is a pool of connections. The *sweeper* is a process that
+cancels the writes that we abandon, and a *budget* limits our connections to one address.
 """
 
 from __future__ import annotations
@@ -64,7 +67,7 @@ Deliberately missing: 57P01 and 57P02 (a session ended while it waited for a sta
 and PgPool's own 58000 (the answer to a COMMIT may have been lost), 57014 (seen after a cancelled wait).
 """
 
-_REFUSALS = {
+_REASONS_BY_MESSAGE = {
     "refused": re.compile(r"Connection refused"),
     "no-address": re.compile(r"has no address"),
     "25006": re.compile(r"session is read-only|server is in hot standby mode"),
@@ -92,12 +95,13 @@ def reason(error: BaseException) -> str:
     if isinstance(error, TimeoutError):
         return "deadline"
     text = str(error)
-    for name, pattern in _REFUSALS.items():
+    for name, pattern in _REASONS_BY_MESSAGE.items():
         if pattern.search(text):
             return name
     if _server_message(error):
         return "login-refused"
-    return f"{type(error).__name__}: {text.strip().splitlines()[-1][:80] if text.strip() else ''}"
+    last_line = text.strip().splitlines()[-1] if text.strip() else ""
+    return f"{type(error).__name__}: {last_line[:80]}"
 
 
 def _server_message(error: BaseException) -> str:
@@ -175,18 +179,28 @@ class PostgresqlPath:
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         """ValueError when the spec has no route to PostgreSQL."""
-        self._spec, route = spec, PostgresqlRoute.of(spec)
+        route = PostgresqlRoute.of(spec)
+        self._spec = spec
+        self._route = route
         self._options = route.options(route.address, route.port)
-        self._sql, self._sweeper, self._patient = route.sql, sweeper or own_sweeper(), path.patient
-        self._route, self._hosts, places = route, turns(route.address), entrances(route.address, route.port)
+        self._sql = route.sql
+        self._sweeper = sweeper or own_sweeper()
+        self._patient = path.patient
+        self._hosts = turns(route.address)
+        """Yields the hosts in a rotating order, so that connections spread over several poolers."""
+        places = entrances(route.address, route.port)
         self._search = Search(places)
-        names.prepare(*(host for host, _ in places))
+        """Orders the hosts if they are a list of servers, among which we must find the primary."""
+        names.prepare(*(host for host, _ in places))  # resolves the names ahead of the first write
         if route.sslmode and route.ca_file:
+            # Only the CA that the first host needs, because libpq rereads the file for each connection.
             self._options["sslrootcert"] = narrowed(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
         self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
-        self._budgets = Budgets(spec.folder, budget.of(spec, "postgresql") - budget.FIXED)
+        limit_for_writers = budget.of(spec, "postgresql") - budget.FIXED
+        self._budgets = Budgets(group=spec.folder, limit=limit_for_writers)
         self._transfer_at = inf
+        """When the next transfer is due; never, until `open` has created the accounts."""
 
     async def open(self) -> None:
         """Create the tables; two paths may race for them, so retry after an error."""
@@ -232,6 +246,7 @@ class PostgresqlPath:
         return connection
 
     async def _connect(self) -> Connection:
+        """Connect through the clients' address. In a list of servers, try each until one is the primary."""
         if not self._route.listed:
             return await self._dial(host=",".join(next(self._hosts)))
         *earlier, last = self._search.order()
@@ -243,13 +258,15 @@ class PostgresqlPath:
 
     async def _dial(self, **place: object) -> Connection:
         """Connect within the budget. Retry with a rotated account, or with all CAs, if the error suggests that."""
-        options, every_ca = self._options | place, self._route.ca_file
+        options = self._options | place
+        every_ca = self._route.ca_file
         try:
             return await self._budgets.connect(connect_async, with_addresses(options))
         except psycopg.OperationalError as error:
             if renew_account(self._options, self._route.password_file, options, error):
                 return await self._dial(**place)
-            if not every_ca or options["sslrootcert"] == every_ca or "certificate verify failed" not in str(error):
+            is_narrowed = every_ca and options["sslrootcert"] != every_ca
+            if not is_narrowed or "certificate verify failed" not in str(error):
                 raise
         self._options["sslrootcert"] = every_ca  # this server has another CA than the first
         return await self._dial(**place)
@@ -271,17 +288,21 @@ class PostgresqlPath:
         attempt.abort = abandon
         attempt.sent = True
         try:
-            cursor = await connection.execute(self._statement(attempt), {"run": self._spec.run, "id": attempt.id})
+            cursor = await connection.execute(self._next_statement(attempt), {"run": self._spec.run, "id": attempt.id})
             row = await cursor.fetchone()
         finally:
             connection.remove_notice_handler(warned)
         self._budgets.of(connection).served()
-        if row and row[1]:
-            write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
-        attempt.server = self._server(row[0], row[2]) if row else ""
-        return row is not None
+        if row is None:
+            attempt.server = ""
+            return False
+        address, accounts_before_transfer, identity = row
+        if accounts_before_transfer:
+            write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, accounts_before_transfer)])
+        attempt.server = self._server_name(address, identity)
+        return True
 
-    def _server(self, address: str | None, identity: str) -> str:
+    def _server_name(self, address: str | None, identity: str) -> str:
         """Return the server's name, or its identity if the address is no server's own.
 
         A pooler beside a server reaches it over loopback or a Unix socket, which look the same on every server. Any
@@ -294,12 +315,15 @@ class PostgresqlPath:
         }
         return at_address.pop() if len(at_address) == 1 else identity
 
-    def _statement(self, attempt: Attempt) -> str:
+    def _next_statement(self, attempt: Attempt) -> str:
         """Return the next INSERT, marked so that the sweeper cancels it when the attempt's deadline has passed."""
-        now, statement = time.monotonic(), INSERT
+        now = time.monotonic()
+        statement = INSERT
         if now >= self._transfer_at:
-            self._transfer_at, statement = now + TRANSFER_EVERY_S, TRANSFER
-        left_ms = max(0, ceil(1000 * (attempt.start / 1e9 + attempt.deadline_s - now)))
+            self._transfer_at = now + TRANSFER_EVERY_S
+            statement = TRANSFER
+        deadline = attempt.start / 1e9 + attempt.deadline_s  # `start` is in nanoseconds
+        left_ms = max(0, ceil(1000 * (deadline - now)))
         return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
 
     async def _release(self, connection: Connection, is_reusable: bool) -> None:
@@ -322,6 +346,7 @@ class PatientPostgresql(PostgresqlPath):
         super().__init__(spec, path, sweeper)
         self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
         self._direct = kind_of(path.path) == DIRECT
+        # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
 
     async def open(self) -> None:
@@ -335,6 +360,7 @@ class PatientPostgresql(PostgresqlPath):
             "host": ",".join(server.address for server in servers),
             "port": ",".join(str(server.port) for server in servers),
         }
-        if self._spec.services.get("postgresql", Service()).has(ENDPOINT):
+        is_managed_service = self._spec.services.get("postgresql", Service()).has(ENDPOINT)
+        if is_managed_service:  # it has only the clients' address
             hosts = {}
         return await self._dial(**hosts, target_session_attrs="primary")

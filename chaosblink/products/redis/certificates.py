@@ -23,16 +23,25 @@ def tls_options() -> dict[str, Any]:
     """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
     ca_file = os.environ.get(TRUSTED_CA)
     by_name = BY_ADDRESS not in os.environ
-    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
+    if not ca_file:
+        return {}
+    options: dict[str, Any] = {
+        "ssl": True,
+        "ssl_ca_certs": ca_file,
+        "ssl_check_hostname": by_name and UNVERIFIED not in os.environ,
+        "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,),  # see `tls.lenient`
+    }
+    if client_certificate := os.environ.get(CLIENT_CERTIFICATE):
+        options["ssl_certfile"] = client_certificate
     if UNVERIFIED in os.environ:
-        own, by_name = own | {"ssl_cert_reqs": "none"}, False
-    checks = {"ssl_check_hostname": by_name, "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,)}  # see `tls.lenient`
-    return {"ssl": True, "ssl_ca_certs": ca_file, **checks, **own} if ca_file else {}
+        options["ssl_cert_reqs"] = "none"
+    return options
 
 
 def checked(for_asyncio: bool = False) -> dict[str, Any]:
-    """Return redis-py's argument that adds the check; none if the platform's clients need none."""
-    if not (ca_file := os.environ.get(TRUSTED_CA)) or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
+    """Return redis-py's argument that adds our check; none without TLS, or if redis-py can check the name itself."""
+    ca_file = os.environ.get(TRUSTED_CA)
+    if not ca_file or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
         return {}
     names = [name for name in os.environ.get(NAMES_VARIABLE, "").split(",") if name]
     return {"redis_connect_func": partial(_log_in_async if for_asyncio else log_in, ca_file, names)}
@@ -40,16 +49,16 @@ def checked(for_asyncio: bool = False) -> dict[str, Any]:
 
 def log_in(ca_file: str, names: Sequence[str], link: Any) -> None:
     """Log in if the server has one of the names, or without names, if its CA is in the file."""
-    _check(link._sock, ca_file, names)
+    _verify_certificate(link._sock, ca_file, names)
     link.on_connect()
 
 
 async def _log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
-    _check(link._writer.get_extra_info("ssl_object"), ca_file, names)
+    _verify_certificate(link._writer.get_extra_info("ssl_object"), ca_file, names)
     await link.on_connect()
 
 
-def _check(secured: Any, ca_file: str, names: Sequence[str]) -> None:
+def _verify_certificate(secured: Any, ca_file: str, names: Sequence[str]) -> None:
     from redis.exceptions import ConnectionError as Refusal  # a report needs no client library
 
     if names and not matching_name(secured.getpeercert(), names):
@@ -57,7 +66,8 @@ def _check(secured: Any, ca_file: str, names: Sequence[str]) -> None:
     if ca_file and not names:
         trusted = _without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)
         chain = secured._sslobj.get_verified_chain()  # public since 3.13
-        if not any("".join(each.public_bytes().splitlines()[1:-1]) in trusted for each in chain):
+        bodies = ("".join(each.public_bytes().splitlines()[1:-1]) for each in chain)  # PEM without BEGIN and END
+        if not any(body in trusted for body in bodies):
             raise Refusal("certificate verify failed: it is from another CA than ca.crt")
 
 

@@ -1,9 +1,13 @@
-"""The chart rules for Redis, Valkey and Sentinel, with repairs for Bitnami's charts and for redis-ha.
+"""Checks a Helm chart's Redis, Valkey and Sentinel for high availability, with repairs for Bitnami and for redis-ha.
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
-a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
-as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
-values from `_repairs` that would fix a violation.
+`chaosblink conformance` applies these rules to the rendered manifests (a *release*), without a cluster. Each yields
+`HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the manifests do not
+tell. A violation's `settings` are patterns that locate its cause in the chart.
+
+- `release.sets("redis")` has the server containers of each master with its replicas.
+- A container's `everything` is its command, variables and files as one text, and `readable` its files by path. `unseen`
+  names configuration that comes from outside the manifests.
+- `release.repair(workload, name)` returns the Helm values from `_repairs` that would fix a violation.
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ _LONGEST_WAIT_MS = 120_000
 """The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
 _OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!rename-command|min-replicas|# End).")
 """Finds a line in Bitnami's replica.conf that the user has supplied, other than those of our own repair."""
-_BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
+_BITNAMI_TEMPLATES = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
 
 
 def _repairs(workload: Workload) -> dict[str, Values]:
@@ -54,16 +58,20 @@ def _repairs(workload: Workload) -> dict[str, Values]:
             "volume": {"persistentVolume": {"enabled": True}},
             "chart-budgets": {"podDisruptionBudget": {"maxUnavailable": 1}},
         }
-    if not any(map(workload.comes_from, _BITNAMI)) or "/opt/bitnami/" not in workload.containers[0].everything:
+    if (
+        not any(map(workload.comes_from, _BITNAMI_TEMPLATES))
+        or "/opt/bitnami/" not in workload.containers[0].everything
+    ):
         return {}
     budget = {"create": True, "maxUnavailable": 1, "minAvailable": ""}
     sentinel = {"enabled": True, "quorum": count // 2 + 1}
-    watched = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
-    is_old = workload.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in workload.containers[0].mounts
-    is_old = is_old and "empty-dir" not in workload.volumes  # before version 19, the budget is a key of the top level
-    lease = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
+    enable_sentinels = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
+    main = workload.containers[0]
+    # Before version 19 of the chart, the budget is a key of the top level.
+    is_old = main.image == "redis" and "/opt/bitnami/redis/etc" in main.mounts and "empty-dir" not in workload.volumes
+    needs_a_replica = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
     with_sentinels: dict[str, Values] = {
-        "replica": {"replica": lease},
+        "replica": {"replica": needs_a_replica},
         "volume": {"replica": {"persistence": {"enabled": True}}},
         "chart-budgets": {"pdb": budget} if is_old else {"replica": {"pdb": budget}},
         "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
@@ -71,7 +79,8 @@ def _repairs(workload: Workload) -> dict[str, Values]:
     }
     if _OWN_SETTINGS.search("\n".join(workload.containers[0].readable.values())):
         del with_sentinels["replica"]  # it would replace the user's own `configuration`
-    return {"sentinels": watched} | (with_sentinels if workload.comes_from(_BITNAMI[0]) else {})
+    has_sentinels = workload.comes_from(_BITNAMI_TEMPLATES[0])
+    return {"sentinels": enable_sentinels} | (with_sentinels if has_sentinels else {})
 
 
 CHART_SUPPORT = ChartSupport(
@@ -91,7 +100,7 @@ def _setting(server: Container, name: str) -> str | None:
 
 
 def _undecided_if_hidden(server: Container) -> Undecided | None:
-    """Return `Undecided` if a server's settings come from a file or a script that the manifests lack."""
+    """Return `Undecided` if a server's settings come from a file or a script that the manifests lack, or else HOLDS."""
     names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.words)) and not server.readable
     source = server.unseen or ("its image" if names_a_file else "")
     return Undecided(f"{server} gets its settings from {source}") if source else None
@@ -101,7 +110,7 @@ def _is_cluster(server: Container) -> bool:
     return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
 
 
-def _unreachable(server: Container) -> Violation | Undecided | None:
+def _check_reachable(server: Container) -> Violation | Undecided | None:
     """Return a violation if no other pod can reach a server or a Sentinel."""
     if server.words[:1] == ["sleep"]:
         return Violation(
@@ -111,14 +120,15 @@ def _unreachable(server: Container) -> Violation | Undecided | None:
         )
     binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
     is_tunnelled = any(re.search("tunnel|proxy|envoy", container.image) for container in server.workload.containers)
-    if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
+    only_loopback = binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", address) for address in binds)
+    if only_loopback and not is_tunnelled:
         return _undecided_if_hidden(server) or Violation(
             f"{server} binds only the loopback address", "add the pod's address to `bind`", settings=(r"\bbind ",)
         )
     return HOLDS
 
 
-def _watched(release: ChartRelease) -> Iterator[tuple[list[Container], list[Container]]]:
+def _sets_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Container], list[Container]]]:
     """Yield each set of servers that has a replica and Sentinels, and those Sentinels."""
     for servers in release.sets("redis"):
         if pod_count(servers) > 1 and (sentinels := electors_of(release, servers, "sentinel")):
@@ -151,21 +161,22 @@ def candidate(release: ChartRelease) -> ChartFindings:
             )
         else:
             yield HOLDS
-    for servers, sentinels in _watched(release):
-        yield from map(_unreachable, [*servers, *sentinels])
-        for server, name in (
-            (container, name.upper())
-            for container in servers
-            for name in _RENAMED_FAILOVER_COMMAND.findall(container.everything)
-        ):
-            if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
-                why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
-                yield _undecided_if_hidden(sentinels[0]) or Violation(
-                    why,
-                    "keep that command, and deny it to clients with an ACL",
-                    settings=("rename-command",),
-                    usual_key="replica.disableCommands",
-                )
+    for servers, sentinels in _sets_with_sentinels(release):
+        yield from map(_check_reachable, [*servers, *sentinels])
+        for server in servers:
+            yield from _check_renamed_commands(server, sentinels[0])
+
+
+def _check_renamed_commands(server: Container, sentinel: Container) -> ChartFindings:
+    """Yield each command of a failover that a server has renamed without telling its Sentinels."""
+    for name in map(str.upper, _RENAMED_FAILOVER_COMMAND.findall(server.everything)):
+        if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinel.everything):
+            yield _undecided_if_hidden(sentinel) or Violation(
+                f"{server} disables or renames {name}, which the Sentinels need to promote a replica",
+                "keep that command, and deny it to clients with an ACL",
+                settings=("rename-command",),
+                usual_key="replica.disableCommands",
+            )
 
 
 def _quorum(sentinel: Container) -> int:
@@ -184,7 +195,7 @@ def _quorum(sentinel: Container) -> int:
     settings=(REPLICAS, "sentinel monitor .*?6379"),  # a kill spares the Sentinel in the master's pod
 )
 def quorum(release: ChartRelease) -> ChartFindings:
-    for servers, sentinels in _watched(release):
+    for servers, sentinels in _sets_with_sentinels(release):
         waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
         if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
             why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
@@ -194,11 +205,12 @@ def quorum(release: ChartRelease) -> ChartFindings:
                 settings=("down-after-milliseconds",),
                 usual_key="sentinel.downAfterMilliseconds",
             )
-        count, agreed = pod_count(sentinels), _quorum(sentinels[0])
-        if count - 1 >= (needed := max(agreed, count // 2 + 1)):
-            yield (
-                HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _undecided_if_hidden(sentinels[0])
-            )
+        count = pod_count(sentinels)
+        configured = _quorum(sentinels[0])
+        needed = max(configured, count // 2 + 1)  # a failover also needs a majority
+        if count - 1 >= needed:
+            shows_configuration = configured or "sentinel monitor" in sentinels[0].everything
+            yield HOLDS if shows_configuration else _undecided_if_hidden(sentinels[0])
             continue
         lost = "pod" if sentinels[0].workload is servers[0].workload else "node"
         why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {names_of(sentinels)}"
@@ -228,37 +240,45 @@ def masterauth(release: ChartRelease) -> ChartFindings:
         sentinels = electors_of(release, servers, "sentinel")
         for server in servers:
             yield _undecided_if_hidden(server)
-            written, sent = _setting(server, "requirepass"), _setting(server, "(?:master|primary)auth")
-            could_lead = bool(sentinels) or re.search("(replica|slave)of", server.everything)
-            is_literal = "$" not in f"{written}{sent}"
-            may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
-            if written and could_lead and not may_send:
-                yield Violation(
-                    f"{server} has `requirepass`, but no `masterauth`",
-                    "set `masterauth` to the same password",
-                    settings=("requirepass",),
-                )
-            if written and sent not in (None, "", written) and not _setting(server, "masteruser") and is_literal:
-                yield Violation(f"`requirepass` and `masterauth` of {server} differ")
-            for sentinel in sentinels if written else ():
-                if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
-                    yield Violation(
-                        f"the Sentinels of {sentinel} have no `auth-pass`",
-                        "give them the master's password",
-                        settings=("sentinel monitor",),
-                    )
+            yield from _check_password_settings(server, sentinels)
             others = {"its `masterauth`": _password(server, "_(MASTER|PRIMARY)")}
             if sentinels:
                 others["its Sentinel"] = _password(sentinels[0], "_(MASTER|PRIMARY)") or _password(sentinels[0])
-            yield from _compared(server, _password(server), others)
+            yield from _compare_passwords(server, _password(server), others)
 
 
-def _compared(server: Container, own: Value | None, others: dict[str, Value | None]) -> ChartFindings:
+def _check_password_settings(server: Container, sentinels: list[Container]) -> ChartFindings:
+    """Compare a server's `requirepass` with the passwords that replicas and Sentinels send."""
+    required = _setting(server, "requirepass")
+    if not required:
+        return
+    sent = _setting(server, "(?:master|primary)auth")
+    replicates = bool(sentinels) or re.search("(replica|slave)of", server.everything)
+    may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
+    if replicates and not may_send:
+        yield Violation(
+            f"{server} has `requirepass`, but no `masterauth`",
+            "set `masterauth` to the same password",
+            settings=("requirepass",),
+        )
+    are_literals = "$" not in f"{required}{sent}"  # two variables may have the same value
+    if sent and sent != required and not _setting(server, "masteruser") and are_literals:
+        yield Violation(f"`requirepass` and `masterauth` of {server} differ")
+    for sentinel in sentinels:
+        if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
+            yield Violation(
+                f"the Sentinels of {sentinel} have no `auth-pass`",
+                "give them the master's password",
+                settings=("sentinel monitor",),
+            )
+
+
+def _compare_passwords(server: Container, own: Value | None, others: dict[str, Value | None]) -> ChartFindings:
     """Yield a violation for each of the `others` whose password differs from the server's own."""
     for who, other in others.items():
         if not own or not other or own.origin == other.origin or (own.text and own.text == other.text):
             continue
-        if own.text is None and other.text is None:
+        if own.text is None and other.text is None:  # both come from Secrets outside the release
             yield Unexamined(f"whether {own.origin} and {other.origin} hold the same password")
         else:
             yield Violation(f"{server} takes its password from {own.origin}, but {who} takes {other.origin}")
@@ -275,7 +295,7 @@ def _compared(server: Container, own: Value | None, others: dict[str, Value | No
     usual_key="replica.configuration",
 )
 def lone_master(release: ChartRelease) -> ChartFindings:
-    for server in (container for servers, _ in _watched(release) for container in servers):
+    for server in (container for servers, _ in _sets_with_sentinels(release) for container in servers):
         if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
             values = release.repair(server.workload, "replica")
             yield _undecided_if_hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
@@ -293,11 +313,13 @@ def lone_master(release: ChartRelease) -> ChartFindings:
     settings=(REPLICAS, _NEEDS_A_REPLICA),
 )
 def spare_replica(release: ChartRelease) -> ChartFindings:
-    for servers, _ in _watched(release):
-        if re.fullmatch("[1-9][0-9]?", needed := _setting(servers[0], _NEEDS_A_REPLICA) or ""):
+    for servers, _ in _sets_with_sentinels(release):
+        needed = _setting(servers[0], _NEEDS_A_REPLICA) or ""
+        if re.fullmatch("[1-9][0-9]?", needed):
             why = f"a master of {names_of(servers)} needs {needed} of its {pod_count(servers) - 1} replicas"
             values = release.repair(servers[0].workload, "replica")
-            yield HOLDS if int(needed) <= pod_count(servers) - 2 else Violation(why, values=values)
+            replicas_after_failover = pod_count(servers) - 2
+            yield HOLDS if int(needed) <= replicas_after_failover else Violation(why, values=values)
 
 
 @chart_rule(
@@ -309,8 +331,9 @@ def spare_replica(release: ChartRelease) -> ChartFindings:
     experiment="redis-master-restart",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (container for servers, _ in _watched(release) for container in servers):
-        if not server.keeps():
+    for server in (container for servers, _ in _sets_with_sentinels(release) for container in servers):
+        is_on_volume_claim = server.keeps()
+        if not is_on_volume_claim:
             values = release.repair(server.workload, "volume")
             yield Violation(f"the data of {server} is on no volume claim", values=values)
         elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
@@ -328,11 +351,12 @@ def persistence(release: ChartRelease) -> ChartFindings:
     experiment=KILL,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    is_clustered = any(map(_is_cluster, release.of_kind("redis")))
-    for workload, wrong in () if is_clustered else misdirected(release, "redis", ""):
-        asks = any(
+    if any(map(_is_cluster, release.of_kind("redis"))):
+        return
+    # These clients use a Service that also leads to replicas.
+    for workload, violation in misdirected(release, "redis", ""):
+        asks_sentinels = any(
             address.kind == "sentinel" or "sentinel" in address.scheme for address in release.addresses[workload]
-        )
-        asks = asks or any(_USES_SENTINELS.search(container.everything) for container in workload.containers)
+        ) or any(_USES_SENTINELS.search(container.everything) for container in workload.containers)
         is_sentinel = any(container.kind == "sentinel" for container in workload.containers)
-        yield HOLDS if asks or is_sentinel else wrong
+        yield HOLDS if asks_sentinels or is_sentinel else violation

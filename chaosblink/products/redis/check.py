@@ -1,7 +1,8 @@
 """Checks before a run that our lists and connections fit on a user's Redis, and tells evicted writes from lost ones.
 
-An `Obstacle` forbids the run, such as a server so full that our data would evict the user's keys. A `Concern` is only a
-warning. During a run, `sample` records the servers' evictions, so that `evicted` can excuse those writes.
+Our writers append unique ids to scratch lists, one list for each *path* (way of writing). An `Obstacle` forbids the
+run, such as a server so full that our data would evict the user's keys. A `Concern` is only a warning. During a run,
+`sample` records the servers' evictions in the round's `folder`, so that `evicted` can excuse those writes.
 """
 
 from __future__ import annotations
@@ -39,8 +40,10 @@ def of_server(name: str, info: Fields) -> Iterator[Concern]:
         yield Obstacle(
             f"maxclients of {name} is {info['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )
-    limit, policy = info.get("maxmemory", 0), info.get("maxmemory_policy", "")
-    free = max(0, limit - info.get("used_memory", 0) + info.get("mem_not_counted_for_evict", 0))
+    limit = info.get("maxmemory", 0)
+    policy = info.get("maxmemory_policy", "")
+    used = info.get("used_memory", 0) - info.get("mem_not_counted_for_evict", 0)
+    free = max(0, limit - used)
     if limit and free < ROOM:
         effect = "make it refuse your writes (OOM)" if policy == "noeviction" else f"evict your keys ({policy})"
         full = f"{name} has {free / 2**20:.1f} MiB left below its maxmemory of {info['maxmemory_human']}"
@@ -84,7 +87,7 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
                 yield Obstacle(
                     f"{name} answers: {reply}; the clients need it, so test on servers that do not rename it"
                 )
-            elif "wrong number of arguments" in reply:
+            elif "wrong number of arguments" in reply:  # our RPUSH without an element was allowed
                 continue
             else:
                 yield Obstacle(f"{name} answers {words[0]} with: {reply}")
@@ -92,7 +95,10 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
 
 
 def no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> str:
-    """Return a Sentinel's words if it could not start a failover now. A refusal is raised only if it `must_answer`."""
+    """Return why a Sentinel could not start a failover now; empty if it could.
+
+    If it refuses the question itself, that is raised only if it `must_answer`.
+    """
     try:
         sentinel.execute_command("SENTINEL", "CKQUORUM", master)
     except redis.ResponseError as error:
@@ -112,21 +118,24 @@ def sample(folder: Path, info: Fields) -> None:
 
 
 def evicted(folder: Path, written: list[Operation], held: set[str]) -> tuple[list[str], str]:
-    """Return the acknowledged ids that were evicted, and the evidence.
+    """Return the acknowledged ids that were evicted, and a sentence with the evidence. `held` are the ids still there.
 
     Redis evicts a whole key, so an evicted list lacks its beginning, while a failover cuts out the writes around the
     fault. A master that restarts empty also loses the beginning, so a server must have counted evictions too.
     """
     file = folder / EVICTIONS
     samples = [json.loads(line) for line in file.read_text(encoding="utf-8").splitlines()] if file.exists() else []
-    counts, lists = defaultdict(list), defaultdict(list)
+    counters_by_server = defaultdict(list)
     for each in samples:
-        counts[each["run_id"]].append(each["evicted_keys"])
+        counters_by_server[each["run_id"]].append(each["evicted_keys"])
+    keys = sum(max(counters) - min(counters) for counters in counters_by_server.values())
+    ids_by_list = defaultdict(list)
     for op in sorted(written, key=lambda op: op.end):
         if op.outcome == "ok":
-            lists[op.path].append(op.id)
-    keys = sum(max(seen) - min(seen) for seen in counts.values())
-    missing = [one for ids in lists.values() for one in takewhile(lambda one: one not in held, ids)]
+            ids_by_list[op.path].append(op.id)
+    missing: list[str] = []
+    for ids in ids_by_list.values():
+        missing += takewhile(lambda written_id: written_id not in held, ids)  # only the list's beginning
     if not keys or not missing:
         return [], ""
     policy = f"maxmemory {samples[-1]['maxmemory_human']}, {samples[-1]['maxmemory_policy']}"

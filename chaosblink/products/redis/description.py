@@ -1,8 +1,11 @@
-"""What the user sees of Redis and Sentinel: their entries in a platform file, how to find them, and advice on errors.
+"""What the user sees of Redis and Sentinel: their sections in a platform file, how to find them, and advice on errors.
+
+A *platform file* is the YAML that tells us where the user's servers are, and an *entry* is one product's section of it.
+An entry's `service` is the applications' address, and its `endpoint` a managed service whose servers we cannot see.
 
 - `RedisEntry` and `SentinelEntry` declare the keys of the entries, and read them from a connection URL.
-- `REDIS` and `SENTINEL` let `chaosblink describe` recognize the servers. To support another chart, add it to
-  `INSTALLERS`.
+- `REDIS` and `SENTINEL` let `chaosblink describe` recognize the servers among pods and containers. A `Door` is a port
+  to ask, and a `Told` is the server's report. To support another chart, add it to `INSTALLERS`.
 - `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
 """
 
@@ -34,11 +37,11 @@ from chaosblink.instances import ENDPOINT, Service
 
 if TYPE_CHECKING:
     from chaosblink.products.redis import survey
-else:
+else:  # a `Library` is imported at first use, so that redis-py does not slow down every command's start
     survey = Library("chaosblink.products.redis.survey")
 
 USERNAME = Setting("a name")
-"""Unlike other products' user, it is not taken from the Secret unasked: a shared one may name another's user."""
+"""It is not read from a Secret by default, because a Secret shared by several products may have another's user."""
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
 NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
@@ -61,7 +64,8 @@ class RedisEntry(Entry):
         TLS: Setting("true, false, ca-only or unverified", "yes|no|ca-only|unverified", in_cluster=False),
     }
     usual_budget = 400
-    has_service, may_have_service = False, True
+    has_service = False
+    may_have_service = True
     account = ("password",)
     optional_account = ("username", CA, "tls.crt", "tls.key")
     schemes: ClassVar = {"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379}
@@ -69,7 +73,8 @@ class RedisEntry(Entry):
     @classmethod
     def from_url(cls, url: Url) -> Values:
         """Take the account, the database, the timeouts and the TLS options, as redis-py and Celery write them."""
-        values = super().from_url(url) | {"db": url.options.get("db", url.path.strip("/")).lstrip("0")}
+        database = url.options.get("db", url.path.strip("/")).lstrip("0")  # 0 is the default, and is left out
+        values = super().from_url(url) | {"db": database}
         values |= {
             key: url.options[key] for key in TIMEOUTS if re.fullmatch(_SECONDS.pattern, url.options.get(key, ""))
         }
@@ -77,7 +82,7 @@ class RedisEntry(Entry):
             values["password"] = values.pop("username")
         if values.get("username") == "default":  # servers without ACLs refuse any name
             del values["username"]
-        return {name: value for name, value in (values | _tls_of(url)).items() if value}
+        return {name: value for name, value in (values | _tls_settings(url)).items() if value}
 
     @classmethod
     def checks_names(cls, service: Service) -> bool:
@@ -90,7 +95,7 @@ class RedisEntry(Entry):
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
-        """Put a client certificate and its key into one file."""
+        """Return our clients' settings and secrets, with a client certificate and its key in one file."""
         settings, secrets = super().for_clients(with_system_ca(values, values.get(TLS, "no") != "no"), host)
         if "tls.crt" in values and "tls.key" in values:
             secrets["certificate"] = f"{values['tls.crt']}\n{values['tls.key']}\n"
@@ -98,25 +103,33 @@ class RedisEntry(Entry):
 
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:
-        """Name the certificates, which the Sentinels' clients use too."""
-        certificate = service.files.get("certificate", "")
-        by_address = {} if service.has(ENDPOINT) and service.value(TLS) == "yes" else {BY_ADDRESS: "yes"}
-        unverified = {UNVERIFIED: "yes"} if service.value(TLS) == "unverified" else {}
-        names = {NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
-        return {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: certificate} | by_address | unverified | names
+        """Return the variables that give TLS settings to our client processes, for Redis and its Sentinels alike."""
+        variables = {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: service.files.get("certificate", "")}
+        connects_by_name = service.has(ENDPOINT) and service.value(TLS) == "yes"
+        if not connects_by_name:
+            variables[BY_ADDRESS] = "yes"
+        if service.value(TLS) == "unverified":
+            variables[UNVERIFIED] = "yes"
+        if service.has(CERTIFIED_NAMES):
+            variables[NAMES_VARIABLE] = service.value(CERTIFIED_NAMES)
+        return variables
 
 
-def _tls_of(url: Url) -> Values:
+def _tls_settings(url: Url) -> Values:
     """Return a URL's TLS settings; ValueError for an option about security that our clients would ignore."""
     options = {name: value.lower() for name, value in url.options.items()}
-    switches, details = ("ssl", "tls"), ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *URL_FILES)
+    switches = ("ssl", "tls")
+    details = ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *URL_FILES)
     refuse_unknown_security(options, (*switches, *details))
     is_unverified = options.get("ssl_cert_reqs", "").removeprefix("cert_") == "none"
-    if url.scheme not in ("rediss", "valkeys") and all(options.get(name, "no") in _NO for name in switches):
-        if options.keys() & details and not (is_unverified or options.keys() & switches):
+    uses_tls = url.scheme in ("rediss", "valkeys") or any(options.get(name, "no") not in _NO for name in switches)
+    if not uses_tls:
+        may_be_deliberate = is_unverified or options.keys() & switches
+        if options.keys() & details and not may_be_deliberate:
             raise ValueError("it has options for TLS, but does not turn TLS on; write rediss://")
         return {}
-    mode = "unverified" if is_unverified else "ca-only" if options.get("ssl_check_hostname") in _NO else "yes"
+    verifying_mode = "ca-only" if options.get("ssl_check_hostname") in _NO else "yes"
+    mode = "unverified" if is_unverified else verifying_mode
     return {TLS: mode} | {name: url.options.get(option, "") for option, name in URL_FILES.items()}
 
 
@@ -133,6 +146,7 @@ class SentinelEntry(Entry):
 
 
 OT = "the OT Redis operator"
+# The positional arguments: the name, the selector of its pods, the labels that name a cluster, and further labels.
 INSTALLERS = (
     Installer(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), kind="redis", ports=(6379,)),
     Installer(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), kind="sentinel", ports=(26379,)),
@@ -149,12 +163,12 @@ INSTALLERS = (
 OTHER_KEYS = {"password": ("redis-password", "valkey-password", "auth")}
 
 
-def _of_both(*endings: str) -> tuple[str, ...]:
+def _redis_and_valkey_variables(*endings: str) -> tuple[str, ...]:
     """Return the variables with these endings, for both Redis and Valkey."""
     return tuple(f"{product}_{ending}" for product in ("REDIS", "VALKEY") for ending in endings)
 
 
-PASSWORD = _of_both("PASSWORD", "PASSWORD_FILE")
+PASSWORD = _redis_and_valkey_variables("PASSWORD", "PASSWORD_FILE")
 
 
 class RedisSigns(Signs):
@@ -183,7 +197,7 @@ class SentinelSigns(RedisSigns):
         return survey.sentinels(servers)
 
     def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
-        """Take it from a variable, or else guess the usual one."""
+        """Propose the master's name from a variable, or else guess the installer's usual one."""
         if "master" in facts.plain_values:
             return {"master": Guess(facts.plain_values["master"])}
         usual = facts.installer.default_settings.get("master", SentinelEntry.settings["master"].default)
@@ -197,9 +211,9 @@ REDIS = RedisSigns(
     commands=r"(redis|valkey)-server(?!.*(--|\[)sentinel)",
     variables={
         "password": PASSWORD,
-        "ca.crt": _of_both("TLS_CA_FILE", "TLS_CA_KEY", "TLS_CA_CERT"),
-        "tls.crt": _of_both("TLS_CERT_FILE", "TLS_CERT"),
-        "tls.key": _of_both("TLS_KEY_FILE", "TLS_CERT_KEY"),
+        "ca.crt": _redis_and_valkey_variables("TLS_CA_FILE", "TLS_CA_KEY", "TLS_CA_CERT"),
+        "tls.crt": _redis_and_valkey_variables("TLS_CERT_FILE", "TLS_CERT"),
+        "tls.key": _redis_and_valkey_variables("TLS_KEY_FILE", "TLS_CERT_KEY"),
     },
     other_keys=OTHER_KEYS,
     installers=INSTALLERS,

@@ -1,8 +1,10 @@
-"""Finds the masters, replicas and other Sentinels that one Sentinel knows, for `--from URL`.
+"""Finds the masters, replicas and other Sentinels that one Sentinel knows, for the commands' option `--from URL`.
 
-The result is the entries of a platform file. They name a password by its variable, so `secrets` has the candidates by
-variable, and `source` is the one to try. `clusters`, `members` and `cluster_id` are called by the engine
-(`ProductDiscovery` in discovery/members.py).
+The result is the *entries* (sections) that the user would otherwise write into a platform file. An entry never holds a
+password, only the name of its variable. So `secrets` has the possible passwords by variable, and `source` is the
+variable to try. `from_url` has the settings in the user's URL, and `CALLERS` is the user's environment.
+
+The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py).
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from chaosblink.system.environment import CALLERS
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
 _PASSWORDS = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
-_OF_SENTINELS = "REDIS_SENTINEL_PASSWORD"
+_SENTINEL_PASSWORD = "REDIS_SENTINEL_PASSWORD"
 _PROGRAM = "(redis|valkey)-(server|sentinel)"
 
 
@@ -48,50 +50,58 @@ def cluster_id(servers: Server, instance: Instance) -> str:  # noqa: ARG001
 def members(servers: Server, answering: list[Instance]) -> list[Member]:
     """Return the servers or the Sentinels that the first answering Sentinel knows.
 
-    It remembers members that are long gone, so the disconnected ones are left out; a frozen one stays connected. So is
-    an unlisted replica with priority 0, which can never lead.
+    A Sentinel remembers members that are long gone, so we skip the disconnected ones; a frozen one stays connected. We
+    also skip a replica with priority 0, which can never lead, unless the user has listed it.
     """
     sentinels = servers.neighbour("sentinel")
-    for sentinel in answering if servers.name == sentinels.name else sentinels.instances():
+    wants_sentinels = servers.name == sentinels.name
+    for sentinel in answering if wants_sentinels else sentinels.instances():
         with suppress(redis.RedisError), sentinels.client(sentinel) as link:
             masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
-            known = _entries_of(link, masters[sentinels.service.value("master")])[servers.name]
-            by_id = {each["runid"]: each for each in known if "disconnected" not in each["flags"]}
-            priorities = {
-                Member("", each["ip"], int(each["port"])): each.get("slave-priority") for each in by_id.values()
-            }
-            own = [Member(sentinel.name)] if servers.name == sentinels.name else []
-            return own + [
+            records = _records_by_kind(link, masters[sentinels.service.value("master")])[servers.name]
+            by_id = {each["runid"]: each for each in records if "disconnected" not in each["flags"]}
+            priorities = {_as_member(each): each.get("slave-priority") for each in by_id.values()}
+            itself = [Member(sentinel.name)] if wants_sentinels else []
+            return itself + [
                 member for member in priorities if priorities[member] != "0" or any(map(member.is_listed_as, answering))
             ]
     return []
 
 
-def _entries_of(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
-    """Return a Sentinel's entries for one master's servers and for its peers, by kind."""
-    replicas, others = (
-        sentinel_entries(link, f"SENTINEL {what}", master["name"]) for what in ("REPLICAS", "SENTINELS")
-    )
-    return {"redis": [master, *replicas], "sentinel": [each for each in others if int(each["port"])]}
+def _as_member(record: dict[str, str]) -> Member:
+    return Member("", record["ip"], int(record["port"]))
+
+
+def _records_by_kind(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
+    """Return a Sentinel's records of one master's servers (`redis`) and of its peers (`sentinel`)."""
+    replicas = sentinel_entries(link, "SENTINEL REPLICAS", master["name"])
+    peers = sentinel_entries(link, "SENTINEL SENTINELS", master["name"])
+    return {"redis": [master, *replicas], "sentinel": [peer for peer in peers if int(peer["port"])]}
 
 
 def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Cluster]:
     """Ask one Sentinel, and return a cluster for each master that it watches."""
-    usual, asked = first_set_variable(*_PASSWORDS) or _PASSWORDS[0], Member("", host, port)
-    if url.username and not url.password:  # a name alone is a user here, because a password is no argument
+    asked = Member("", host, port)
+    redis_source = first_set_variable(*_PASSWORDS) or _PASSWORDS[0]
+    # redis-cli would take a lone name for a password. We take it for a user, since a command line holds no password.
+    if url.username and not url.password:
         from_url = from_url | {"username": url.username, "password": ""}
-    secrets = {usual: url.password or CALLERS.get(usual, ""), _OF_SENTINELS: CALLERS.get(_OF_SENTINELS, "")}
-    link, login = _logged_in(from_url, [asked], secrets, first_set_variable(_OF_SENTINELS) or usual)
+    secrets = {
+        redis_source: url.password or CALLERS.get(redis_source, ""),
+        _SENTINEL_PASSWORD: CALLERS.get(_SENTINEL_PASSWORD, ""),
+    }
+    link, login = _log_in(from_url, [asked], secrets, first_set_variable(_SENTINEL_PASSWORD) or redis_source)
     with link:
-        watched = {master["name"]: _entries_of(link, master) for master in _masters(link, url.path.strip("/"))}
-    found, is_here = [], runs_here(_PROGRAM, asked)
-    for name, known in watched.items():
+        masters = _wanted_masters(link, url.path.strip("/"))
+        watched = {master["name"]: _records_by_kind(link, master) for master in masters}
+    is_here = runs_here(_PROGRAM, asked)
+    found = []
+    for name, records in watched.items():
         try:
-            servers, others = (
-                located([Member("", each["ip"], int(each["port"])) for each in kind], asked, is_here)
-                for kind in known.values()
-            )
-            entry = _redis_entry(from_url, servers, [asked, *others], secrets, usual)
+            # `located` turns the addresses that the Sentinel uses into ones that this machine can reach.
+            servers = located([_as_member(each) for each in records["redis"]], asked, is_here)
+            others = located([_as_member(each) for each in records["sentinel"]], asked, is_here)
+            entry = _redis_entry(from_url, servers, [asked, *others], secrets, redis_source)
         except PlatformError as error:
             found.append(Cluster(name, {}, error=str(error)))
             continue
@@ -100,7 +110,7 @@ def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Clus
     return found
 
 
-def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
+def _wanted_masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
     """Return the wanted master, or all. A number is an application's database, unless a master has that name."""
     try:
         masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
@@ -118,14 +128,14 @@ def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
 def _redis_entry(
     from_url: Values, servers: list[Member], sentinels: list[Member], secrets: Values, source: str
 ) -> dict[str, Any]:
-    """Return the entry of Redis, with the account that the first answering server takes. The rules name silent ones.
+    """Return the entry of Redis, with the account that the first answering server accepts.
 
-    The servers are asked in turn, because the rules would send a wrong password to all of them at once.
+    We try the account on one server here, because the conformance rules would send a wrong password to all at once.
     """
     login = _account_keys(from_url, source) if secrets[source] else {}
     for server in servers:
         with suppress(redis.RedisError):
-            link, login = _logged_in(from_url, [server, *servers, *sentinels], secrets, source)
+            link, login = _log_in(from_url, [server, *servers, *sentinels], secrets, source)
             link.close()
             break
     if files := {name: f"file:{Path(from_url[name]).absolute()}" for name in URL_FILES.values() if name in from_url}:
@@ -139,28 +149,35 @@ def _account_keys(from_url: Values, source: str) -> dict[str, Any]:
     return {**user, "account": {"password": f"env:{source}"}}
 
 
-def _logged_in(
-    from_url: Values, known: list[Member], secrets: Values, source: str
-) -> tuple[redis.Redis, dict[str, Any]]:
-    """Return a client of the first server, and the entry's keys for its account.
-
-    Its certificate may name any known server. Often only Redis has a password. The URL's user is that of Redis,
-    so only the Sentinels' own password is also tried without it.
-    """
-    _, host, port = known[0]
+def _client_options(from_url: Values, known: list[Member]) -> dict[str, Any]:
+    """Return redis-py's options for a client whose server may have a certificate for any `known` member."""
     options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), PATIENCE_S)
     options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
-    if TLS in from_url:
-        options |= {option: from_url[name] for option, name in URL_FILES.items() if name in from_url}
-        options |= {"ssl": True, "ssl_check_hostname": False}
-        options |= {"ssl_cert_reqs": "none" if from_url[TLS] == "unverified" else "required"}
-        if from_url[TLS] != "unverified":
-            names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS] == "yes" else []
-            options["redis_connect_func"] = partial(certificates.log_in, from_url.get(CA, ""), names)
+    if TLS not in from_url:
+        return options
+    options |= {option: from_url[name] for option, name in URL_FILES.items() if name in from_url}
+    options |= {"ssl": True, "ssl_check_hostname": False}
+    if from_url[TLS] == "unverified":
+        return options | {"ssl_cert_reqs": "none"}
+    names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS] == "yes" else []
+    check_then_log_in = partial(certificates.log_in, from_url.get(CA, ""), names)
+    return options | {"ssl_cert_reqs": "required", "redis_connect_func": check_then_log_in}
+
+
+def _log_in(from_url: Values, known: list[Member], secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
+    """Return a client of the first `known` server, and the entry's keys for the account that it has accepted.
+
+    Often only Redis has a password, so an anonymous login is tried too. The URL's user is that of Redis, so only the
+    Sentinels' own password is also tried without it.
+    """
+    _, host, port = known[0]
+    options = _client_options(from_url, known)
     logins = [_account_keys(from_url, source)] if secrets[source] else []
-    if source == _OF_SENTINELS and any("username" in each for each in logins):
+    if source == _SENTINEL_PASSWORD and any("username" in each for each in logins):
         logins.append(_account_keys({}, source))
-    for login in [*logins, {}] if "username" in from_url else [{}, *logins[:1]]:
+    anonymous: dict[str, Any] = {}
+    attempts = [*logins, anonymous] if "username" in from_url else [anonymous, *logins[:1]]
+    for login in attempts:
         password = secrets[source] if login else None
         link = redis.Redis(host, port, username=login.get("username"), password=password, **options)
         with suppress(redis.AuthenticationError):
@@ -169,7 +186,7 @@ def _logged_in(
             return link, login
         link.close()
     step = f"export the right one as {source}"
-    if source != _OF_SENTINELS:
+    if source != _SENTINEL_PASSWORD:
         other = "that of Sentinels without this user" if "username" in from_url else "a different one of the Sentinels"
-        step += f", and {other} as {_OF_SENTINELS}"
+        step += f", and {other} as {_SENTINEL_PASSWORD}"
     raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")

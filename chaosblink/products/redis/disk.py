@@ -1,4 +1,8 @@
-"""How disk faults reach Redis, which may write to its disk only every few minutes."""
+"""Lets the fault that fills a disk take effect on Redis, which may write to its disk only every few minutes.
+
+`disk.sh` finds and fills the disk. Before that, the engine asks what the server `lacks` for the fault to matter.
+Afterwards it calls `prompt` until the server has noticed. A server that cannot be asked holds up neither step.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,8 @@ class RedisDisk(Disk):
         """
         with suppress(redis.RedisError, KeyError), self._client() as client:
             info = client.info("persistence")
-            if info["aof_enabled"] or (info["rdb_last_bgsave_status"] != "ok") == is_full:
+            last_snapshot_failed = info["rdb_last_bgsave_status"] != "ok"
+            if info["aof_enabled"] or last_snapshot_failed == is_full:
                 return True
             if _needs_snapshots(client):
                 if not info["rdb_bgsave_in_progress"]:

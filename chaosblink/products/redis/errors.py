@@ -43,7 +43,8 @@ def code(error: BaseException) -> str:
     if not isinstance(error, ResponseError):
         return ""
     words = str(error).split(maxsplit=1)
-    return words[0].rstrip(":") if words and words[0].rstrip(":").isupper() else ""
+    first_word = words[0].rstrip(":") if words else ""
+    return first_word if first_word.isupper() else ""
 
 
 def is_certain(error: BaseException) -> bool:

@@ -2,7 +2,8 @@
 
 `Failover` holds the `State` of each server, which is its replies to INFO, CONFIG GET and ACL LIST, and the `View` of
 each Sentinel, which is its entries for the master and the replicas. Both are kept by the server's name. The conformance
-rules in `successor_rules.py` ask it their questions.
+rules in `successor_rules.py` ask it their questions. An *entry* is a row of SENTINEL MASTERS, REPLICAS or SENTINELS.
+`servers.gaps` collects the errors of servers that could not be read; with a gap, a rule cannot pass.
 """
 
 from __future__ import annotations
@@ -26,8 +27,9 @@ from chaosblink.products.redis.readings import (
     read_views,
 )
 
-_PING_MS, _INFO_MS = 5000, 30_000
-"""sentinelSelectSlave skips a replica whose last reply to PING, or to INFO, is older than this."""
+_PING_MS = 5000
+_INFO_MS = 30_000
+"""sentinelSelectSlave skips a replica whose last reply to PING, or to INFO, is older than these."""
 _DETACHED_TIMEOUTS = 10
 """It also skips one that has been without its master for this many times `down-after-milliseconds`."""
 
@@ -50,7 +52,7 @@ def admits(server: State, follower: State) -> bool:
         return False  # AUTH without a name is an error if the default user has no password
     try:
         accepted = server.users.get(replication_user(follower), frozenset())
-    except NotChecked:
+    except NotChecked:  # we may not read the ACL, but `requirepass` tells the default user's password
         if replication_user(follower) != "default" or not server.settings["requirepass"]:
             raise
         return server.settings["requirepass"] == password
@@ -72,22 +74,28 @@ class Failover:
 
     def __init__(self, servers: Servers) -> None:
         servers.need_single_servers()
-        self.leader, self._servers = servers.leader.name, servers
+        self._servers = servers
+        self.leader = servers.leader.name
         self.states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
         if not sentinels.instances():
             raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
-        name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
-        quietly = replace(servers, gaps=[])  # the Sentinels' own rules report a silent one
-        if not (views := quietly.each(read_views, [one for one in sentinels.instances() if one.address])):
-            raise next(iter(quietly.gaps), ConnectionError("no Sentinel runs"))
+        # A platform with several masters calls them set-1, set-2 and so on.
+        master_name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
+        tolerant = replace(servers, gaps=[])  # a silent Sentinel is no gap here, because its own rules report it
+        views = tolerant.each(read_views, [sentinel for sentinel in sentinels.instances() if sentinel.address])
+        if not views:
+            raise tolerant.gaps[0] if tolerant.gaps else ConnectionError("no Sentinel runs")
         if servers.gaps:
             raise servers.gaps.pop()
-        watching = {server_name: by_master[name] for server_name, by_master in views.items() if by_master[name].master}
+        watching = {name: by_master[master_name] for name, by_master in views.items() if by_master[master_name].master}
         self.views = {name: view for name, view in watching.items() if self.name_of(view.master) == self.leader}
+        """The view of each Sentinel that watches the real master."""
         self.astray = {name: view.master for name, view in watching.items() if name not in self.views}
-        aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
-        self._orders = (*PROMOTION, ABORT) if aborts else PROMOTION
+        """The master's entry of each Sentinel that watches another server instead."""
+        sends_abort = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
+        self._orders = (*PROMOTION, ABORT) if sends_abort else PROMOTION
+        """The commands with which these Sentinels promote or redirect a server."""
 
     def name_of(self, entry: Fields) -> str:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
@@ -98,7 +106,10 @@ class Failover:
         return next(by_id, "") or next(by_address, address_of(entry))
 
     def reached(self, view: View) -> dict[str, Fields]:
-        """Return the replicas to which a Sentinel can give orders. It does not list those that are not announced."""
+        """Return the replicas to which a Sentinel can give orders, with its entry for each.
+
+        It has no entry for a replica with `replica-announced no`. That counts if a Sentinel is connected to it.
+        """
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
         reachable = {self.name_of(each): each for each in fresh}
         for name, state in self.states.items():
@@ -112,8 +123,9 @@ class Failover:
         for name, entry in self.reached(view).items():
             priority, is_detached, detached_ms = self._standing(name, entry)
             if priority and detached_ms <= _DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
-                ranks[name] = priority, is_detached
-        return [name for name, rank in ranks.items() if rank == min(ranks.values())]
+                ranks[name] = priority, is_detached  # the lowest priority wins, and then an attached replica
+        best = min(ranks.values(), default=None)
+        return [name for name, rank in ranks.items() if rank == best]
 
     def _standing(self, name: str, entry: Fields) -> tuple[int, bool, int]:
         """Return a replica's priority, whether it is detached from the master, and for how many milliseconds.
@@ -128,8 +140,9 @@ class Failover:
 
     def follows(self, name: str) -> bool:
         """Return whether a replica receives the master's writes."""
-        info, masters = self.states[name].info, self.states[self.leader].info
-        return bool(info["master_link_status"] == "up" and info["master_replid"] == masters["master_replid"])
+        info = self.states[name].info
+        master_info = self.states[self.leader].info
+        return bool(info["master_link_status"] == "up" and info["master_replid"] == master_info["master_replid"])
 
     def is_chained(self, name: str) -> bool:
         """Return whether a replica may follow another replica, which hides it from the Sentinels."""
@@ -153,10 +166,11 @@ class Failover:
         """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
         if not (hidden := self.states[name].hidden(self._orders)):
             return []
-        if files := self._renamings():
+        if renamings := self._renamings():
             [server] = (server for server in self._servers.answers if server.name == name)
-            sent = {(each, file.get(each, each)) for each in hidden for file in files}
-            return sorted({each for each, word in sent if self._servers.read(Meaning(word), server) != each})
+            sent = {(command, renaming.get(command, command)) for command in hidden for renaming in renamings}
+            # `Meaning` asks the server which command it runs under the word that a Sentinel would send.
+            return sorted({command for command, word in sent if self._servers.read(Meaning(word), server) != command})
         if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:
             return disabled
         why = f"the Sentinels need {' and '.join(hidden)}, and only their files show whether they know the new name"
@@ -164,15 +178,18 @@ class Failover:
 
     def _renamings(self) -> list[dict[str, str]]:
         """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
-        servers, files = self._servers, []
-        if not servers.parts or "selector" in servers.entry:
+        servers = self._servers
+        runs_in_pods = "selector" in servers.entry
+        if not servers.parts or runs_in_pods:  # we read files only on the hosts that a platform file names
             return []
-        for one in servers.component.neighbour("sentinel").instances():
-            if view := self.views.get(one.name):
-                if (file := servers.read(Renamings(view.own["config_file"], view.master["name"]), one)) is None:
+        renamings = []
+        for sentinel in servers.component.neighbour("sentinel").instances():
+            if view := self.views.get(sentinel.name):
+                renaming = servers.read(Renamings(view.own["config_file"], view.master["name"]), sentinel)
+                if renaming is None:
                     return []
-                files.append(file)
-        return files
+                renamings.append(renaming)
+        return renamings
 
     def replicas_of(self, successor: str) -> int:
         """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
@@ -195,4 +212,5 @@ class Failover:
 
 def _is_at(server: Instance, host: str, port: int) -> bool:
     """Return whether a Sentinel's address means this server. A forwarded port has another number than its own."""
-    return server.is_at(host) and port == (server.port if host == server.address else server.own_port or server.port)
+    expected_port = server.port if host == server.address else server.own_port or server.port
+    return server.is_at(host) and port == expected_port

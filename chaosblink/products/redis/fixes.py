@@ -2,6 +2,7 @@
 
 A command that is right for a healthy cluster can lose data in a sick one. So each function first looks at the servers'
 present `State`, and returns the step that must come first if the command is not safe yet. `states` are by server name.
+`servers.gaps` is not empty if a server could not be read, and `servers.unlisted` counts those we were not told of.
 """
 
 from __future__ import annotations
@@ -40,7 +41,8 @@ def unless_failover_pending(servers: Servers, fix: str) -> str:
     if not servers.component.neighbour("sentinel").instances():
         return fix
     with suppress(NotChecked, ConnectionError):
-        failover = Failover(replace(servers, gaps=[]))
+        failover = Failover(replace(servers, gaps=[]))  # its read errors must not count against the calling rule
+        # A Sentinel is `astray` if it watches another server than the master.
         if not failover.astray and all(view.master["flags"] == "master" for view in failover.views.values()):
             return fix
     return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
@@ -92,7 +94,8 @@ def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
         replicas = min(states[servers.leader.name].replicas, len(servers.followers) + servers.unlisted)
     if replicas < 2:
         return "first let two replicas follow the master, then ask again; or accept the loss with may_lose"
-    wanted = max(1, min(replicas - 1, int(states[servers.leader.name].settings[MIN_REPLICAS])))
+    configured = int(states[servers.leader.name].settings[MIN_REPLICAS])
+    wanted = max(1, min(replicas - 1, configured))  # a new master has one replica less
     return (
         f"{to_set(states, f'{MIN_REPLICAS} {wanted}', f'{MAX_LAG} 3')}; writes then stop if too few replicas have "
         "answered for 3 s, and those until then can still be lost, so put may_lose: 6s into a platform file"
@@ -115,18 +118,20 @@ def to_append(servers: Servers, states: Mapping[str, State]) -> str:
 
 
 def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
-    """Return how to make a setting equal. A lower limit or another policy on the master would hit its clients now.
+    """Return how to make a setting equal on all servers, without harming the master's clients.
 
-    A master also keeps having a limit, or a cache would stop evicting and fill its machine.
+    All get the master's value. For a limit, all get the highest value instead, because a lower one would hit clients
+    now. But 0, which means no limit, counts as the highest only on the master, or a cache would stop evicting.
     """
     if not servers.is_healthy or servers.gaps:
         return "first bring every server into service, then ask again"
     values = {server_name: state.settings[name] for server_name, state in states.items()}
-    wanted, caution = values[servers.leader.name], ""
+    wanted = values[servers.leader.name]
+    caution = ""
     if name in LIMITS:
         wanted = max(values.values(), key=int) if int(wanted) else wanted
         caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
-    differing = {name: state for name, state in states.items() if values[name] != wanted}
+    differing = {server_name: state for server_name, state in states.items() if values[server_name] != wanted}
     for server_name, state in differing.items():
         if name.startswith("maxmemory") and state.settings.get("replica-ignore-maxmemory") == "no":
             return (

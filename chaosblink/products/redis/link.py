@@ -3,6 +3,9 @@
 `RedisRoute` is all that a writer needs to find the master. `CommandLink` asks one server for its state, many times a
 second. These connections never retry, and share their TLS context and cached addresses, so that a slow reply is the
 server's doing and not ours.
+
+A *set* is one master with its replicas. A `Service` has the accounts from the user's platform file. An *endpoint* is a
+managed Redis without Sentinels, whose name moves to the new master. `names` is our cache of DNS answers.
 """
 
 from __future__ import annotations
@@ -86,21 +89,31 @@ class CommandLink(Link):
     def __init__(
         self, commands: CommandList, fallback: CommandList, secrets: tuple[str, ...], instance: Instance, known: Known
     ) -> None:
-        """`fallback` is for a server that refuses a command. Without a service, `secrets` names the password."""
-        self._commands, self._fallback, self._instance = commands, fallback, instance
+        """`fallback` is for a server that refuses a command.
+
+        The account comes from the platform file. On our own test platform, `secrets` names the password instead.
+        """
+        self._commands = commands
+        self._fallback = fallback
+        self._instance = instance
         self._connection = connection
+        """The function that makes a connection."""
         if service := known.services.get(instance.component):
-            self._username, self._password = service.value("username"), service.value("password")
+            self._username = service.value("username")
+            self._password = service.value("password")
             if service.has(ENDPOINT):
                 self._connection = endpoint_connection
                 names.prepare(instance.address)
         else:
-            self._username, self._password = "", known.secret(secrets[0]) if secrets else ""
+            self._username = ""
+            self._password = known.secret(secrets[0]) if secrets else ""
         self._password_file = service.files.get("password", "") if service else ""
         self._link: RedisConnection | None = None
-        if (secured := certificates.tls_options()).pop("ssl", False):
-            with suppress(OSError):  # `reply` reports that; here, making the context does not use the server's time
-                _context("" if self._connection is connection else instance.address, secured)
+        secured = certificates.tls_options()
+        if secured.pop("ssl", False):
+            # Make the context now, so that the first reply is not late. If that fails, `reply` reports it.
+            with suppress(OSError):
+                _shared_tls_context("" if self._connection is connection else instance.address, secured)
 
     async def reply(self) -> list[Any]:
         """Send the commands and return their replies; RedisError or OSError when there is no answer."""
@@ -114,9 +127,11 @@ class CommandLink(Link):
         try:
             return [await command(self._link, *words) for words in self._commands]
         except ResponseError as error:
-            if not self._fallback or not (isinstance(error, NoPermissionError) or "unknown command" in str(error)):
+            is_refused = isinstance(error, NoPermissionError) or "unknown command" in str(error)
+            if not (self._fallback and is_refused):
                 raise
-        self._commands, self._fallback = self._fallback, ()
+        self._commands = self._fallback
+        self._fallback = ()
         return await self.reply()
 
     async def close(self) -> None:
@@ -128,11 +143,12 @@ class CommandLink(Link):
 
 def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
-    options, secured = _options(address, port, password, timeout_s, username), certificates.tls_options()
+    options = _plain_options(address, port, password, timeout_s, username)
+    secured = certificates.tls_options()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
     link = SSLConnection(**options, **secured, **certificates.checked(for_asyncio=True))
-    link.ssl_context.context = _context("", secured)
+    link.ssl_context.context = _shared_tls_context("", secured)
     return link
 
 
@@ -140,15 +156,16 @@ def endpoint_connection(
     address: str, port: int, password: str, timeout_s: float, username: str = "", *, db: int = 0
 ) -> RedisConnection:
     """Return such a client of a managed service, whose name may move."""
-    options, secured = _options(address, port, password, timeout_s, username), certificates.tls_options()
+    options = _plain_options(address, port, password, timeout_s, username)
+    secured = certificates.tls_options()
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
     link = _ToEndpointWithTls(**options, **secured, **certificates.checked(for_asyncio=True), db=db)
-    link.ssl_context.context = _context(address, secured)
+    link.ssl_context.context = _shared_tls_context(address, secured)
     return link
 
 
-def _options(address: str, port: int, password: str, timeout_s: float, username: str) -> dict[str, Any]:
+def _plain_options(address: str, port: int, password: str, timeout_s: float, username: str) -> dict[str, Any]:
     return {
         "host": address,
         "port": port,
@@ -189,7 +206,7 @@ class _ToEndpointWithTls(_ToEndpoint, SSLConnection):
 _making_context = threading.Lock()
 
 
-def _context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
+def _shared_tls_context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
     """Return a shared TLS context. redis-py would load the machine's CAs for each connection, within its timeout."""
     files = filter(None, map(secured.get, ("ssl_ca_certs", "ssl_certfile")))
     with _making_context:
@@ -206,7 +223,10 @@ def _new_context(
     ssl_certfile: str = "",
     ssl_cert_reqs: str = "required",
 ) -> ssl.SSLContext:
-    """Return the context that redis-py makes of these arguments. It sends and verifies any `name` at every address."""
+    """Return the context that redis-py makes of these arguments.
+
+    With a `name`, it verifies that name although we dial an address. `_files_written_at` only renews the cache.
+    """
     context = ssl.create_default_context()
     for flag in ssl_exclude_verify_flags:
         context.verify_flags &= ~flag

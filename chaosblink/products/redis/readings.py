@@ -32,7 +32,7 @@ COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
 """What a replica sends to its master."""
 _VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
 """How a Sentinel asks a peer whether the master is down, and for its vote."""
-_NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
+_COMMAND_NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
 """The names of the commands that a failover needs."""
 _RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
 """All that the rules ask. CONFIG GET shows passwords."""
@@ -81,7 +81,8 @@ class State:
     @property
     def keys(self) -> int:
         """How many keys all of its databases hold."""
-        return sum(each.get("keys", 0) for name, each in self.info.items() if name[:2] == "db" and name[2:].isdigit())
+        databases = [fields for name, fields in self.info.items() if name[:2] == "db" and name[2:].isdigit()]
+        return sum(fields.get("keys", 0) for fields in databases)
 
     @property
     def acl(self) -> dict[str, list[str]]:
@@ -126,7 +127,8 @@ class State:
         """The users as which Sentinels are connected."""
         clients = self._reply("CLIENT LIST")
         named = [each for each in clients if each["name"].startswith("sentinel-")]
-        unnamed = [each for each in clients if not each["name"] and each["sub"] == "1"]  # without CLIENT SETNAME
+        # Without the right for CLIENT SETNAME, a Sentinel shows only as a client with one subscription.
+        unnamed = [each for each in clients if not each["name"] and each["sub"] == "1"]
         users = {each.get("user", "default") for each in named or unnamed}
         if not named and len(users) > 1:
             raise NotChecked("the Sentinels' connections have no names", "allow their user CLIENT SETNAME")
@@ -134,8 +136,9 @@ class State:
 
     def hidden(self, commands: Iterable[str]) -> list[str]:
         """Return the names of those commands that `rename-command` has renamed or disabled."""
-        known = dict(zip(_NAMES, self._reply("COMMAND INFO"), strict=True))
-        return [name for each in commands if not known[name := each.split()[0]]]
+        descriptions = dict(zip(_COMMAND_NAMES, self._reply("COMMAND INFO"), strict=True))
+        names = [command.split()[0] for command in commands]
+        return [name for name in names if not descriptions[name]]
 
     def is_disabled(self, hidden: str) -> bool:
         """Return whether a command is known to have no name. COMMAND LIST shows a renamed one under its old name."""
@@ -147,8 +150,8 @@ class State:
         """Return the rights that a user lacks for these commands, as ACL SETUSER takes them."""
         if user not in self.restricted:
             return []
-        refused = [each.lower().split() for each in commands if self._reply(f"{user} {each}") != "OK"]
-        return ["+" + "|".join(words[: 2 if words[0] in ("config", "client") else 1]) for words in refused]
+        refused = [each.lower().split() for each in commands if self._reply(f"{user} {each}") != "OK"]  # ACL DRYRUN
+        return [f"+{words[0]}|{words[1]}" if words[0] in ("config", "client") else f"+{words[0]}" for words in refused]
 
 
 def server_names(component: Server) -> str:
@@ -157,19 +160,22 @@ def server_names(component: Server) -> str:
 
 
 def _refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
+    """Return the error that a rule gets in place of a refused command's reply."""
     if isinstance(error, redis.exceptions.NoPermissionError):
         grant = f"on {where}, run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` and save it"
         return NotChecked(f"the account may not run {command}", f"if no application uses this account, {grant}")
-    if str(error).startswith(("BUSY", "MASTERDOWN")):
+    if str(error).startswith(("BUSY", "MASTERDOWN")):  # the server is in trouble, and no right would help
         return error
     return NotChecked(f"the server does not offer {command}", "try a real fault on a test installation")
 
 
 def read_state(servers: Redis, server: Instance) -> State:
     """Return a server's state. It speaks the older protocol, because some providers have no HELLO."""
-    user, state = servers.service.value("username"), State({})
+    user = servers.service.value("username")
+    state = State({})
 
     def ask(questions: dict[str, tuple[str, ...]]) -> None:
+        """Send each command, and store its reply under its key."""
         for key, words in questions.items():
             try:
                 state.replies[key] = link.execute_command(*words)
@@ -178,18 +184,21 @@ def read_state(servers: Redis, server: Instance) -> State:
 
     with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
         # A refused command is stored as its error, which a rule gets only if it needs that reply.
-        first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
-        ask({words[0]: words for words in first} | {"calls": ("INFO", "commandstats")})
+        first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_COMMAND_NAMES))
+        ask({words[0]: words for words in first})
+        ask({"calls": ("INFO", "commandstats")})
         with suppress(NotChecked, TypeError, ValueError):  # a provider's proxy may answer anything
-            ask({"COMMAND LIST": ("COMMAND LIST",)} if state.hidden(_NAMES) else {})
+            if state.hidden(_COMMAND_NAMES):
+                ask({"COMMAND LIST": ("COMMAND LIST",)})
         with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
             if state.info.get("replica_announced") == 0 or state.restricted:
                 ask({"CLIENT LIST": ("CLIENT LIST",)})
-            tried = [(name, each) for name in state.restricted for each in COPYING]
+            # Any restricted user may be a replica's. Those of the Sentinels also need the commands of a promotion.
+            trials = [(name, command) for name in state.restricted for command in COPYING]
             with suppress(NotChecked):
-                watchers = [name for name in state.restricted if name in state.sentinel_users]
-                tried += [(name, each) for name in watchers for each in (*PROMOTION, ABORT)]
-            ask({f"{name} {each}": ("ACL DRYRUN", name, *each.split()) for name, each in tried})  # it runs nothing
+                sentinel_users = [name for name in state.restricted if name in state.sentinel_users]
+                trials += [(name, command) for name in sentinel_users for command in (*PROMOTION, ABORT)]
+            ask({f"{name} {command}": ("ACL DRYRUN", name, *command.split()) for name, command in trials})
     return state
 
 
@@ -197,16 +206,17 @@ def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] 
     """Return the `DEFAULTS` as a server's file has them; None if that is out of reach, or includes other files."""
     pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
     try:
-        lines = _lines(servers, server, file, pattern)
+        lines = _matching_lines(servers, server, file, pattern)
         saved = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
     except (PlatformError, ValueError):
         return None
     return None if "include" in saved else DEFAULTS | saved
 
 
-def _lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
+def _matching_lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
     """Return the words of each line of a file on a server that begins with a pattern."""
-    words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", f"^[[:space:]]*({beginning})", file]
+    script = 'grep -iE "$1" -- "$2" || [ $? = 1 ]'  # grep's status 1 only means that no line matches
+    words = ["sh", "-c", script, "sh", f"^[[:space:]]*({beginning})", file]
     return [shlex.split(line) for line in servers.target.output_of(server, words, 2).splitlines()]
 
 
@@ -219,7 +229,7 @@ class Renamings:
 
     def __call__(self, servers: Server, sentinel: Instance) -> dict[str, str] | None:
         with suppress(PlatformError, ValueError):
-            lines = _lines(servers, sentinel, self.file, "sentinel[[:space:]]+rename-command")
+            lines = _matching_lines(servers, sentinel, self.file, "sentinel[[:space:]]+rename-command")
             return {old.upper(): new for _, _, master, old, new in lines if master == self.master}
         return None
 
@@ -254,19 +264,18 @@ class View:
 def read_views(component: Server, server: Instance) -> dict[str, View]:
     """Return a Sentinel's view of each of the platform's masters, by name."""
     sentinels: Sentinel = component.neighbour("sentinel")
-    names = [words[-1] for words in sentinels.asks(sentinels.known).commands] or [sentinels.service.value("master")]
+    role_queries = sentinels.asks(sentinels.known).commands  # one for each master, ending in its name
+    names = [words[-1] for words in role_queries] or [sentinels.service.value("master")]
     views = dict.fromkeys(names, View())
     with sentinels.client(server) as link:
         try:
             own = link.info()
-            deaf_to = _deaf_to(link, own, sentinels.service.value("username"), server_names(sentinels))
+            deaf_to = _users_denied_a_vote(link, own, sentinels.service.value("username"), server_names(sentinels))
             for master in sentinel_entries(link, "SENTINEL MASTERS"):
                 if master["name"] in names:
                     name = master["name"]
-                    replicas, peers = (
-                        sentinel_entries(link, "SENTINEL REPLICAS", name),
-                        sentinel_entries(link, "SENTINEL SENTINELS", name),
-                    )
+                    replicas = sentinel_entries(link, "SENTINEL REPLICAS", name)
+                    peers = sentinel_entries(link, "SENTINEL SENTINELS", name)
                     views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
@@ -276,7 +285,7 @@ def read_views(component: Server, server: Instance) -> dict[str, View]:
     return views
 
 
-def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple[str, ...] | NotChecked:
+def _users_denied_a_vote(link: redis.Redis, info: Fields, account: str, where: str) -> tuple[str, ...] | NotChecked:
     """Return the users of a Sentinel's peers that may not ask for its vote, or why that is not known.
 
     PING and CKQUORUM succeed without that right. Sentinels have had users since Redis 6.2.
@@ -299,7 +308,7 @@ def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple
 
 
 def behind_service(servers: Redis, entrance: Instance) -> set[str] | str:
-    """Return the run ids that a proxy leads to, which may take the servers in turn, or else its error."""
+    """Return the run ids of the servers behind a proxy, or else its error. It may rotate, so ask once per server."""
     try:
         asked = [servers.ask(entrance, Commands((("INFO", "server"),))) for _ in servers.instances()]
     except redis.ResponseError:

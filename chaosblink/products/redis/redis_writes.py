@@ -3,6 +3,9 @@
 Redis replicates asynchronously, so a failover may lose plain writes by design. A write that WAIT has confirmed was on a
 replica, and should survive. The *patient* writers, which have no deadline, send WAIT unless the server is a managed
 service.
+
+A `Round` is the record of one fault. It has the clients' operations (`written`, of which `patient` is a part), and what
+each server held afterwards (`final_reads`). An operation's `path` names its store and its kind of writer.
 """
 
 from __future__ import annotations
@@ -19,22 +22,27 @@ from chaosblink.recording.files import WORKLOAD
 
 
 def redis_writes(recorded: Round) -> dict[str, Tally]:
-    """Count the `plain` writes to the Redis set under fault, and those `confirmed` by WAIT, where there were any."""
-    if recorded.led != "redis":
+    """Count the `plain` and the `confirmed` writes to the Redis under fault; a kind without writes is left out."""
+    if recorded.led != "redis":  # the fault hit another product
         return {}
     copies = durability(recorded.written, recorded.final_reads, recorded.store)
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
-    read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
-    kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    store, confirming = recorded.store, () if ENDPOINT in recorded.proof else PATIENT_KINDS
+    master_was_read = any(copy.role in LEADERS for copy in copies)
+    every_writer_waits = only_confirmed_count(recorded)
+    is_managed_service = ENDPOINT in recorded.proof
+    waiting_writers = () if is_managed_service else PATIENT_KINDS
+    ids_by_kind: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
     for op in recorded.written:
-        if op.outcome == "ok" and store_of(op.path) == store:
-            waited = not is_plain(op) and (all_wait or kind_of(op.path) in confirming)
-            kinds["confirmed" if waited else "plain"].add(op.id)
-    waits = {"confirmed": _longest_wait_ms(recorded)}
-    return {
-        kind: Tally(len(ids), len(ids & lost) if read else None, waits.get(kind)) for kind, ids in kinds.items() if ids
-    }
+        if op.outcome == "ok" and store_of(op.path) == recorded.store:
+            waited = not is_plain(op) and (every_writer_waits or kind_of(op.path) in waiting_writers)
+            ids_by_kind["confirmed" if waited else "plain"].add(op.id)
+    longest_wait_ms = _longest_wait_ms(recorded)
+    tallies = {}
+    for kind, ids in ids_by_kind.items():
+        if ids:
+            lost_count = len(ids & lost) if master_was_read else None
+            tallies[kind] = Tally(len(ids), lost_count, longest_wait_ms if kind == "confirmed" else None)
+    return tallies
 
 
 def _longest_wait_ms(recorded: Round) -> float | None:
@@ -43,11 +51,15 @@ def _longest_wait_ms(recorded: Round) -> float | None:
     confirmed = sorted(op.end for op in tried if op.outcome == "ok")
     if not confirmed:
         return None
-    return milliseconds(max(later - earlier for earlier, later in pairwise([*confirmed, max(op.end for op in tried)])))
+    moments = [*confirmed, max(op.end for op in tried)]
+    return milliseconds(max(later - earlier for earlier, later in pairwise(moments)))
 
 
 def only_confirmed_count(recorded: Round) -> bool:
-    """Return whether only confirmed writes must survive, according to the clients' settings."""
+    """Return whether only confirmed writes must survive, according to the clients' stored settings.
+
+    Older runs have that setting as `redis.wait`. Without the file, a patient writer that sent no WAIT shows it.
+    """
     try:
         spec = json.loads((recorded.folder / WORKLOAD).read_text(encoding="utf-8"))
         return bool(spec["confirmed"] if "confirmed" in spec else spec["redis"]["wait"])

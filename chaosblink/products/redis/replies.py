@@ -1,4 +1,4 @@
-"""Parses the replies of Redis and Sentinel that several modules need."""
+"""Parses the replies of Redis and Sentinel that several modules need. A *set* is one master with its replicas."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ def info_fields(info: str) -> dict[str, str]:
 def quorum_down_after_ms(views: list[dict[str, Any]]) -> float:
     """Return the milliseconds until a quorum of Sentinels misses a master, given each one's view of it."""
     quorum = max(int(view["quorum"]) for view in views)
-    return sorted(float(view["down-after-milliseconds"]) for view in views)[:quorum][-1]
+    timeouts_ms = sorted(float(view["down-after-milliseconds"]) for view in views)
+    return timeouts_ms[:quorum][-1]  # the slowest of the fastest Sentinels that make a quorum
 
 
 def sentinel_entries(sentinel: redis.Redis, *command: str) -> list[dict[str, str]]:
@@ -44,7 +45,10 @@ def sentinel_entries(sentinel: redis.Redis, *command: str) -> list[dict[str, str
 
 
 def disagreement(entry: dict[str, str] | None, masters: list[Instance], others: int) -> str:
-    """Return what is wrong with one Sentinel's view of one set; empty when nothing is."""
+    """Return what is wrong with a Sentinel's row of SENTINEL MASTERS; empty when nothing is.
+
+    `masters` are the servers that really lead this set, and `others` is how many peers the Sentinel should know.
+    """
     if entry is None:
         return "not watched, or no answer"
     if len(masters) != 1 or not masters[0].is_at(entry["ip"]):
@@ -53,6 +57,6 @@ def disagreement(entry: dict[str, str] | None, masters: list[Instance], others: 
         return f"flags the master as {entry['flags']}"
     if int(entry["num-other-sentinels"]) != others:
         return f"knows {entry['num-other-sentinels']} other Sentinels of {others}"
-    if entry.get("without-data"):
+    if entry.get("without-data"):  # `Sentinel.masters` adds this field
         return f"{entry['without-data']} has yet to copy its master's data and cannot take over"
     return ""

@@ -3,6 +3,9 @@
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
 work. `servers.each(reader)` calls a reader for every server, and returns the results by name. A server's `State` is its
 replies to INFO, CONFIG GET and ACL LIST. `fixes` words the commands that repair a finding.
+
+`servers.entry` is Redis's section of the user's platform file, in which `may_lose` accepts lost writes. An *endpoint*
+is a managed service, of which we reach only the master.
 """
 
 from __future__ import annotations
@@ -97,9 +100,8 @@ def lone_master(servers: Servers) -> Found:
 def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    if without_aof := {
-        name: state for name, state in servers.each(read_state).items() if not state.info["aof_enabled"]
-    }:
+    without_aof = {name: state for name, state in servers.each(read_state).items() if not state.info["aof_enabled"]}
+    if without_aof:
         yield Finding(f"appendonly is no on {', '.join(without_aof)}", fixes.to_append(servers, without_aof))
 
 
@@ -119,18 +121,19 @@ def masterauth(servers: Servers) -> Found:
         if refusing := [name for name, other in others.items() if not admits(other, state)]:
             what = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
-            fix = _to_log_in(server_name, states) if len(refusing) == len(others) and not servers.unlisted else ""
+            is_refused_by_all = len(refusing) == len(others) and not servers.unlisted
+            fix = _fix_for_masterauth(server_name, states) if is_refused_by_all else ""
             yield Finding(f"masterauth of {server_name} is {what}", fixes.unless_data_is_wiped(servers, states, fix))
-    yield from _refused_copies(servers, states)
+    yield from _check_replication_rights(servers, states)
 
 
-def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
+def _check_replication_rights(servers: Servers, states: dict[str, State]) -> Found:
     """Yield why a server could not replicate from another, although the passwords fit."""
     for why in differences({name: state.settings for name, state in states.items()}, ["tls-replication"]):
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for server_name, state in states.items():
         for user in sorted({replication_user(other) for name, other in states.items() if name != server_name}):
-            if hidden := state.hidden(COPYING):
+            if hidden := state.hidden(COPYING):  # PSYNC or REPLCONF is renamed or disabled
                 fix = f"protect it with an ACL in place of rename-command; {fixes.RESTARTS}"
                 yield Finding(f"{server_name} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
             elif rights := state.denied(user, COPYING):
@@ -142,17 +145,14 @@ def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
                 )
 
 
-def _to_log_in(server_name: str, states: dict[str, State]) -> str:
+def _fix_for_masterauth(server_name: str, states: dict[str, State]) -> str:
     """Return how to give a server the `masterauth` of another one that all accept; empty if there is none."""
     for name, model in states.items():
         if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
-            models_user = replication_user(model)
-            user = (
-                []
-                if models_user == replication_user(states[server_name])
-                else [f"masteruser {shlex.quote(models_user)}"]
-            )
-            fix = fixes.to_set({server_name: states[server_name]}, *user, "masterauth PASSWORD")
+            settings = ["masterauth PASSWORD"]
+            if replication_user(model) != replication_user(states[server_name]):
+                settings.insert(0, f"masteruser {shlex.quote(replication_user(model))}")
+            fix = fixes.to_set({server_name: states[server_name]}, *settings)
             return f"{fix}, with the masterauth of {name}"
     return ""
 
@@ -169,27 +169,22 @@ def _to_log_in(server_name: str, states: dict[str, State]) -> str:
 def _saved_settings(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
-    changed = {
-        name: server_state for name, server_state in servers.each(read_state).items() if server_state.was_changed
-    }
-    files = {
-        name: server_state.info["config_file"]
-        for name, server_state in changed.items()
-        if "selector" not in servers.entry
-    }
+    changed = {name: state for name, state in servers.each(read_state).items() if state.was_changed}
+    runs_in_pods = "selector" in servers.entry  # we read files only on hosts
+    files = {} if runs_in_pods else {name: state.info["config_file"] for name, state in changed.items()}
     asked = [server for server in servers.answers if files.get(server.name)]
-    saved = replace(servers, gaps=[]).each(
-        lambda redis, server: saved_settings(redis, server, files[server.name]), asked
-    )
-    for name, server_state in changed.items():
-        if (file := saved.get(name)) is None:
+    tolerant = replace(servers, gaps=[])  # an unreadable file is only a caveat, and must not keep the rule from passing
+    saved = tolerant.each(lambda redis, server: saved_settings(redis, server, files[server.name]), asked)
+    for name, state in changed.items():
+        if (in_file := saved.get(name)) is None:
             yield Unexamined(f"whether the changed settings of {name} were saved")
-        elif unsaved := [key for key in DEFAULTS if server_state.settings.get(key, "") != file[key]]:
+        elif unsaved := [key for key in DEFAULTS if state.settings.get(key, "") != in_file[key]]:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
-            if server_state.is_rewriting:
+            if state.is_rewriting:
                 fix = fixes.UNFINISHED.format(name)
-            kind = Finding if server_state.info["role"] == "master" and "masterauth" in unsaved else Risk
-            yield kind(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
+            cannot_rejoin = state.info["role"] == "master" and "masterauth" in unsaved
+            severity = Finding if cannot_rejoin else Risk
+            yield severity(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
 
 @rule(
@@ -209,7 +204,7 @@ def same_settings(servers: Servers) -> Found:
     )
     try:
         settings = {name: state.settings for name, state in states.items()}
-    except NotChecked:
+    except NotChecked:  # without CONFIG GET, compare at least what INFO shows
         yield from differences(infos, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
@@ -231,13 +226,13 @@ def _modules(server: State) -> str:
 )
 def users(servers: Servers) -> Found:
     states = servers.compared(read_state)
-    known = {name: state.users for name, state in states.items()}
-    for user in sorted(set().union(*known.values())):
-        leads = [server.name for server in servers.leaders if user in known.get(server.name, ())]
-        fix = _to_copy_user(user, leads[0], states) if leads and servers.is_healthy else ""
-        if lacking := [one for one in known if user not in known[one]]:
+    logins = {name: state.users for name, state in states.items()}  # by server, each user's password hashes
+    for user in sorted(set().union(*logins.values())):
+        masters = [server.name for server in servers.leaders if user in logins.get(server.name, ())]
+        fix = _fix_for_missing_login(user, masters[0], states) if masters and servers.is_healthy else ""
+        if lacking := [name for name in logins if user not in logins[name]]:
             yield Finding(f"the user {user} is missing on {', '.join(lacking)}", fix)
-        elif len({each[user] for each in known.values()}) > 1:
+        elif len({passwords[user] for passwords in logins.values()}) > 1:
             yield Finding(f"the passwords of the user {user} differ between the servers", fix)
         elif len({frozenset(state.acl[user]) - _IRRELEVANT for state in states.values()}) > 1:
             yield f"the rights of the user {user} differ between the servers"
@@ -247,13 +242,12 @@ _IRRELEVANT = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-pay
 """Words of ACL LIST that do not affect applications."""
 
 
-def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
+def _fix_for_missing_login(user: str, master: str, states: dict[str, State]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
     passwords = {name: value.users.get(user, frozenset()) for name, value in states.items()}
-    lacking = [name for name, value in passwords.items() if value < passwords[master]]
-    if any({*states[one].acl.get(user, ())} - {*states[master].acl[user]} for one in lacking):
-        return ""
-    if not lacking or any("nopass" in value for value in passwords.values()):
+    lacking = [name for name, hashes in passwords.items() if hashes < passwords[master]]  # a proper subset
+    has_further_rules = any({*states[name].acl.get(user, ())} - {*states[master].acl[user]} for name in lacking)
+    if has_further_rules or not lacking or any("nopass" in hashes for hashes in passwords.values()):
         return ""
     if disabled := [one for one in lacking if states[one].has_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"

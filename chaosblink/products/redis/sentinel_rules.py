@@ -3,6 +3,7 @@
 One Sentinel leads a failover. It needs the votes of the quorum, and of a majority of all Sentinels that it has ever
 seen, dead ones included. Each Sentinel counts for itself, so the rules judge the `View` of each one.
 A `Finding` means that the next failover fails, and a `Risk` that it may. Without a fix of its own, it gets its rule's.
+`servers.entry` is the Sentinels' section of the user's platform file; `back_within` is the longest outage they accept.
 """
 
 from __future__ import annotations
@@ -45,13 +46,13 @@ def views_by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
         yield master, {sentinel: views[master] for sentinel, views in by_sentinel.items()}
 
 
-def _known(view: View) -> int:
+def _sentinels_seen(view: View) -> int:
     """Return how many Sentinels this one has ever seen, including itself."""
     return len(view.peers) + 1
 
 
 def _majority(view: View) -> int:
-    return _known(view) // 2 + 1
+    return _sentinels_seen(view) // 2 + 1
 
 
 def _votes_needed(view: View) -> int:
@@ -134,7 +135,9 @@ def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -
     if not all(store["flags"] == "master" or store.get("master-link-status") == "ok" for store in stores):
         return "first let every replica follow the master, then ask again"
 
-    votes, name, sentinels = _votes(view, views), shlex.quote(master), ", ".join(views)
+    votes = _votes(view, views)
+    name = shlex.quote(master)
+    sentinels = ", ".join(views)
     if votes < len(views) + servers.unlisted:  # a live Sentinel gives no vote, which no command here changes
         return ""
     if votes >= max(2, _majority(view)):  # only the quorum is too high
@@ -142,7 +145,7 @@ def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -
     if votes < int(view.master["quorum"]):  # forgetting the dead Sentinels would not be enough
         return ""
     return (
-        f"start the {_known(view) - votes} missing Sentinels; "
+        f"start the {_sentinels_seen(view) - votes} missing Sentinels; "
         "if they are gone for good, and only while the master is up, "
         f"run `SENTINEL RESET {name}` on {sentinels}, 30 s apart"
     )
@@ -213,7 +216,7 @@ def timeout(servers: Servers) -> Found:
 
 def _to_notice_sooner(servers: Servers, master: str, views: Views, limit_s: float) -> str:
     """Return a command that sets the timeout to half of the limit; empty if that could cause a failover now."""
-    timeout_ms = 500 * limit_s
+    timeout_ms = 500 * limit_s  # half of the limit, in milliseconds
     seen = [view.master for view in views.values()]
     is_up = all(is_reached(each) and each["flags"] == each["role-reported"] == "master" for each in seen)
     if timeout_ms < _SAFE_TIMEOUT_MS or not is_up or servers.gaps:

@@ -1,8 +1,11 @@
-"""Redis and Sentinel as components: how the engine asks for their roles, their health and their limits.
+"""How the engine asks Redis and Sentinel for their roles, their health and their longest expected outage.
 
-Both classes implement `Server`, whose docstrings explain each method. A *set* is one master with its replicas. A
-platform may have several, which the Sentinels call `set-1`, `set-2` and so on unless the user names the master. An
-application's account is enough. With an administrator's, the checks go deeper.
+Both classes implement the engine's interface `Server`. One object stands for all servers of its kind, and an `Instance`
+is one of them. A `Question` is a query that a run repeats many times a second, and an `Answer` its parsed result.
+
+A *set* is one master with its replicas. A platform may have several, which the Sentinels call `set-1`, `set-2` and so
+on unless the user names the master. A server's `ordinal` is its set, counted from 0. `self.service` has the account
+from the user's platform file. An application's account is enough. With an administrator's, the checks go deeper.
 """
 
 from __future__ import annotations
@@ -48,7 +51,7 @@ class Commands(Question):
 
     commands: tuple[tuple[str, ...], ...]
     needs: tuple[str, ...] = ("redis-password",)
-    """The password; empty for a server without one."""
+    """The secret with the password on our own test platform; empty for a server without one."""
     otherwise: tuple[tuple[str, ...], ...] = ()
     """The commands for a server that refuses one of the first."""
 
@@ -103,8 +106,8 @@ class Redis(_RedisOrSentinel):
     leading = "master"
     working = ("master", "replica")
     has_sets = True
-    intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}
-    stages: ClassVar = {
+    intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}  # milliseconds between each client's operations
+    stages: ClassVar = {  # the log lines that mark the stages of a failover
         DETECTED: (r"\+odown master set-{set} ",),
         PROMOTING: ("MASTER MODE enabled",),
         FIRST_WRITE: ("Synchronization with replica .* succeeded|Partial resynchronization request .* accepted",),
@@ -155,7 +158,7 @@ class Redis(_RedisOrSentinel):
         return replace(self.read([role], instance, self.known), identity=info_fields(text).get("run_id", ""))
 
     def size_if_leading(self, instance: Instance) -> Size | None:
-        """Return the keys of all databases, and the memory in use."""
+        """Return a master's memory and keys, and how many keys may vanish without any loss by a fault."""
         [text] = self.ask(instance, Commands((("INFO", "all"),), otherwise=(("INFO",),)))
         if (info := info_fields(text))["role"] != "master":
             return None
@@ -164,7 +167,7 @@ class Redis(_RedisOrSentinel):
         total = sum(int(keys) for keys, _, _ in databases)
         turnover = sum(int(expires) for _, expires, _ in databases) + 10 * sum(map(int, _REMOVALS.findall(text)))
         is_cache = int(info.get("maxmemory", 0)) and info.get("maxmemory_policy", "").startswith("allkeys")
-        return Size(int(info["used_memory"]), total, expiring, total if is_cache else min(turnover, total))
+        return Size(int(info["used_memory"]), total, expiring, turnover=total if is_cache else min(turnover, total))
 
     @property
     def has_administrator(self) -> bool:
@@ -202,14 +205,15 @@ class Redis(_RedisOrSentinel):
         if silent or not masters:
             who = ", ".join(silent) or "a Sentinel"
             raise PlatformError(f"{who} did not report the sets it watches: the outage bound is unknown")
-        every = [master for answer in masters.values() for master in answer.values()]
+        views = [master for answer in masters.values() for master in answer.values()]
         down_after = max(
-            quorum_down_after_ms([one for one in every if one["name"] == master["name"]]) for master in every
+            quorum_down_after_ms([view for view in views if view["name"] == master["name"]]) for master in views
         )
-        lost = 2 * max(float(master["failover-timeout"]) for master in every)
+        lost_election_ms = 2 * max(float(master["failover-timeout"]) for master in views)
         replicas = max(map(self._min_replicas, self.instances()))
-        remaining_replicas = min(len(self.members(number)) for number in self.sets()) - 2
-        rejoin = self.rejoin_ms if replicas > max(remaining_replicas, 0) else 0.0
+        replicas_after_failover = min(len(self.members(number)) for number in self.sets()) - 2
+        needs_old_master = replicas > max(replicas_after_failover, 0)
+        rejoin = self.rejoin_ms if needs_old_master else 0.0
         if rejoin is None:
             raise PlatformError("min-replicas-to-write waits for the old master's return: the outage bound is unknown")
         return Bound(
@@ -221,7 +225,7 @@ class Redis(_RedisOrSentinel):
                 "info_ms": INFO_MS,
                 "min_replicas_to_write": replicas,
                 "rejoin_ms": rejoin,
-                "a_lost_election_adds_ms": lost,
+                "a_lost_election_adds_ms": lost_election_ms,
             },
         )
 
@@ -250,8 +254,9 @@ class Redis(_RedisOrSentinel):
         """Return what a set lacks; empty when it is complete."""
         if not replicas:
             return f"set {master.ordinal + 1}: {master.name} has no replica, so it cannot fail over"
-        [role] = map(as_role_reply, self.reply(master) or [[""]])
-        if (online := len(role[2]) if role[0] == "master" else 0) != len(replicas):
+        [role] = map(as_role_reply, self.reply(master) or [[""]])  # a silent server has the empty role
+        online = len(role[2]) if role[0] == "master" else 0
+        if online != len(replicas):
             return f"set {master.ordinal + 1}: {online} of {len(replicas)} replicas are online at {master.name}"
         return ""
 
@@ -342,7 +347,8 @@ class Sentinel(_RedisOrSentinel):
 
     def agreement(self, real: dict[int, list[Instance]]) -> Findings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
-        everyone, troubles = self.instances(), []
+        everyone = self.instances()
+        troubles = []
         for instance in everyone:
             seen = self.masters(instance)
             for number, masters in real.items():
@@ -368,7 +374,8 @@ class Sentinel(_RedisOrSentinel):
         """
         try:
             with self.client(instance) as client:
-                watched, named = sentinel_entries(client, "SENTINEL MASTERS"), self.service.value("master")
+                watched = sentinel_entries(client, "SENTINEL MASTERS")
+                named = self.service.value("master")
                 masters = {master["name"]: master for master in watched if named in ("", master["name"])}
                 for name, master in masters.items():
                     replicas = sentinel_entries(client, "SENTINEL REPLICAS", name)

@@ -84,7 +84,7 @@ TIMERS = {
 """The defaults of what SENTINEL DEBUG can change, in milliseconds."""
 
 _OFF = ("", "0", "no", "off", "none", "disabled")
-_USUAL = {
+_HARMLESS_ONLY_AT = {
     "replica-read-only": ("yes", "an old master goes on taking writes as a replica, and loses them"),
     "replica-ignore-maxmemory": ("yes", "a replica may evict keys that its master still has"),
     "aof-load-truncated": ("yes", "a server that is killed during a write does not start again"),
@@ -96,8 +96,10 @@ _LONGEST_DELAY_S = 30
 """The longest `repl-diskless-sync-delay` that is harmless. A new master may take no write until it has a replica."""
 _SHORTEST_TIMEOUT_S = 5
 """The shortest `repl-timeout` that is harmless. The Sentinels' greetings keep an idle link busy only every 2 s."""
-_REPLICAS_BUFFER, _REPLY_BYTES = 64 * 2**20, 64 * 2**10
-"""The bytes that a replica may be behind by default, and more than any reply that a Sentinel needs."""
+_REPLICAS_BUFFER = 64 * 2**20
+"""The bytes that a replica may be behind by default."""
+_REPLY_BYTES = 64 * 2**10
+"""More than any reply that a Sentinel needs."""
 
 
 def is_off(value: object) -> bool:
@@ -107,7 +109,7 @@ def is_off(value: object) -> bool:
 
 def doubts(server: State) -> dict[str, str]:
     """Return each setting that is neither judged nor harmless at its value, with its effect if that is known."""
-    settings = {
+    settings = {  # under one spelling, since Valkey says primary and older versions say slave
         re.sub("^primary", "master", key).replace("slave", "replica"): text for key, text in server.settings.items()
     }
     effects = {name: _doubt(name, value, server) for name, value in settings.items()}
@@ -116,14 +118,15 @@ def doubts(server: State) -> dict[str, str]:
 
 def _doubt(name: str, value: str, server: State) -> str | None:
     """Return None if a setting is understood. Otherwise return its possible effect, which is empty if not known."""
-    if name in _USUAL:
-        usual, why = _USUAL[name]
+    if name in _HARMLESS_ONLY_AT:
+        usual, why = _HARMLESS_ONLY_AT[name]
         is_harmless = value == usual
     elif name == "repl-timeout":
         is_harmless = int(value) >= _SHORTEST_TIMEOUT_S
         why = "a replica may lose its new master again and again"
     elif name == "repl-diskless-sync-delay":
-        is_harmless, why = int(value) <= _LONGEST_DELAY_S, "a new master keeps its replicas waiting"
+        is_harmless = int(value) <= _LONGEST_DELAY_S
+        why = "a new master keeps its replicas waiting"
     elif name == "repl-diskless-load":
         is_harmless = value in ("disabled", "on-empty-db", "swapdb")
         why = "a replica may be empty when its master dies"
@@ -131,17 +134,18 @@ def _doubt(name: str, value: str, server: State) -> str | None:
         is_harmless = value == "yes" or server.version >= (6, 2)
         why = "without its master, an old version may refuse the Sentinels' commands"
     elif name == "client-output-buffer-limit":
-        is_harmless, why = _has_room(value, server), "a new master may drop its replicas or the Sentinels"
+        is_harmless = _buffers_are_large_enough(value, server)
+        why = "a new master may drop its replicas or the Sentinels"
     else:
         is_harmless = name in ALIKE or is_off(value) or bool(JUDGED.fullmatch(name) or HARMLESS.fullmatch(name))
         why = ""
     return None if is_harmless else why
 
 
-def _has_room(limits: str, server: State) -> bool:
-    """Return whether no limit is both below its default and below what may have to wait in that buffer."""
+def _buffers_are_large_enough(limits: str, server: State) -> bool:
+    """Return whether each limit in `client-output-buffer-limit` is off, or holds what may wait in that buffer."""
     data = min(_REPLICAS_BUFFER, server.info["used_memory_dataset"])
-    for kind, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):
+    for kind, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):  # the class, its hard and its soft limit
         needed = max(data, _REPLY_BYTES) if kind in ("slave", "replica") else _REPLY_BYTES
         if any(0 < int(size) < needed for size in sizes):
             return False

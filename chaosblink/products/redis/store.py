@@ -1,11 +1,13 @@
-"""Redis as a store: the part that lets a run prove that no acknowledged write was lost.
+"""Lets a run prove that Redis has lost no acknowledged write. It implements the engine's interface `Store`.
 
-During a fault, each of our writers appends unique ids to a list of its own. A *path* is one writer, and a *patient* one
-waits for any answer instead of timing out. Afterwards, the engine takes the master's `position`, lets each replica
-`wait` for it, and compares each server's `ids` with the acknowledged ones. The base class `Store` explains the other
-methods.
+During a fault, each of our writers appends unique ids to a list of its own. Afterwards, the engine takes the master's
+`position`, lets each replica `wait` for it, and compares each server's `ids` with the acknowledged ones.
 
-The end of the file has the *stock clients*, which use redis-py with its defaults, as an application does.
+- A *path* is one writer, named like `redis-1/fresh`. A *patient* one waits for any answer instead of timing out.
+- A *set* is one master with its replicas. The *edge* is a proxy that leads to the master.
+- `_route` has the addresses and accounts. If it is `managed`, we reach only a provider's address, without Sentinels.
+- `spec.states` tells whether the platform declares a fact, such as that our account is an administrator.
+- The *stock clients* at the end of the file use redis-py with its defaults, as an application does.
 """
 
 from __future__ import annotations
@@ -84,7 +86,8 @@ class Redis(Store):
     def stock_client(self, name: str) -> Write:
         if name == "redis-py":
             return redis_client(self.spec)
-        return sentinel_client(self.spec, int(self.name.rpartition("-")[2]))
+        set_number = int(self.name.rpartition("-")[2])  # as in `redis-1`
+        return sentinel_client(self.spec, set_number)
 
     def serves(self, path: PathSpec) -> bool:
         """Return whether a path can run here.
@@ -93,10 +96,10 @@ class Redis(Store):
         address that follows the master.
         """
         may_overwrite = self.spec.states("redis", "may_overwrite")
-        needs = {"read": self._is_administrator, "redis-py": self._has_proxy and may_overwrite}
+        can_run = {"read": self._is_administrator, "redis-py": self._has_proxy and may_overwrite}
         if self._route.managed or self._route.is_proxied:
-            needs |= {"redis-py": True, "redis-py+Sentinel": False}
-        return needs.get(kind_of(path.path), True)
+            can_run |= {"redis-py": True, "redis-py+Sentinel": False}
+        return can_run.get(kind_of(path.path), True)
 
     @property
     def _is_administrator(self) -> bool:
@@ -136,8 +139,10 @@ class Redis(Store):
         return f"Valkey {info['valkey_version']}" if "valkey_version" in info else str(info["redis_version"])
 
     def settings(self, leader: Instance) -> Settings:
+        """Return the settings that decide how long a failover takes and what it loses, for the report."""
         found = {}
-        for watched in map(self._master_entry, self.spec.of("sentinel")[:1]):
+        if sentinels := self.spec.of("sentinel"):
+            watched = self._master_entry(sentinels[0])
             found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
         found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
         return {"replication": "asynchronous"} | found
@@ -161,6 +166,7 @@ class Redis(Store):
         return aliases
 
     def unlisted_leader(self) -> Instance | None:
+        """Return the master that clients now reach, if the user's platform file does not list it."""
         if not (leader := self._reached_by_clients()):
             return None
         run_id = self._run_id(leader)
@@ -168,22 +174,24 @@ class Redis(Store):
             with suppress(redis.RedisError):
                 if leader.name == authority(listed.address, listed.port) or self._run_id(listed) == run_id:
                     return None
-        return leader if self._replication(leader)["role"] == "master" and self._run_id(leader) == run_id else None
+        is_master = self._replication(leader)["role"] == "master"
+        return leader if is_master and self._run_id(leader) == run_id else None  # it may have changed meanwhile
 
     def _reached_by_clients(self) -> Instance | None:
         """Return the server behind the proxy, or else the one that a Sentinel names. Its name is its own address."""
         if self._route.is_proxied:
-            proxy = Instance("", "redis", 0, *entrances(self._route.edge_address, self._route.edge_port)[0], "")
+            proxy = _server_at(*entrances(self._route.edge_address, self._route.edge_port)[0])
             with self._connect(proxy) as link:
                 return replace(proxy, name=str(link.client_info()["laddr"]))
         for sentinel in self.spec.of("sentinel"):
             with suppress(PlatformError):
                 watched = self._master_entry(sentinel)
                 place = reached_at(self.servers, watched["ip"], int(watched["port"]))
-                return Instance(authority(*place), "redis", 0, *place, "")
+                return _server_at(*place, name=authority(*place))
         return None
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:  # noqa: ARG002
+        """Yield what speaks against a run on these servers."""
         for server in self.servers:
             with self._connect(server) as link:
                 info = link.info()
@@ -195,6 +203,7 @@ class Redis(Store):
             self._master_entry(sentinel)  # it raises for a wrong account or name
 
     def watch_policy(self) -> None:
+        """Record the servers' counts of evicted keys, so that `removed_by_policy` can tell evictions from losses."""
         if self.spec.states("redis", "never_evicts"):
             return
         for server in self.servers:
@@ -202,6 +211,7 @@ class Redis(Store):
                 redis_check.sample(Folder(self.spec.folder), link.info())
 
     def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
+        """Return the acknowledged ids that are not `held` because Redis evicted them, and the evidence."""
         if self.spec.states("redis", "never_evicts"):
             return [], ""
         self.watch_policy()
@@ -237,8 +247,9 @@ class Redis(Store):
             if self._run_id(named) != leading:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")
-        for host, port in entrances(self._route.edge_address, self._route.edge_port) if self._route.is_proxied else ():
-            self._check_proxy(replace(leader, address=host, port=port), leading)
+        if self._route.is_proxied:
+            for host, port in entrances(self._route.edge_address, self._route.edge_port):
+                self._check_proxy(replace(leader, address=host, port=port), leading)
         try:
             with self._connect(leader) as link:
                 link.rpush(key(self.run, "applications"), "check")
@@ -251,7 +262,7 @@ class Redis(Store):
         where = f"redis.service: {proxy.address}:{proxy.port}"
         try:
             with self._connect(proxy) as link:
-                link.client_info()
+                link.client_info()  # only to see that it is allowed
             if any(self._run_id(proxy) != leading for _ in self.servers):  # it may take the servers in turn
                 raise PlatformError(f"{where} does not always lead to the master {proxy.name}; name the one for writes")
         except redis.ResponseError:
@@ -280,6 +291,11 @@ class Redis(Store):
         return connection(instance.address, instance.port, password, self._route.sentinel_username)
 
 
+def _server_at(address: str, port: int, name: str = "") -> Instance:
+    """Return a server of which we know only the address."""
+    return Instance(name, "redis", 0, address, port, "")
+
+
 def redis_client(spec: Spec) -> Write:
     """Return a write through redis-py, to the address that follows the master of set 1."""
     route = RedisRoute.of(spec)
@@ -293,13 +309,15 @@ class _Sentinels(Sentinel):
     """Finds Sentinels whose pods were replaced, as an application does through their DNS names."""
 
     def __init__(self, spec: Spec, **options: Any) -> None:
-        self._spec, self._known = spec, spec.of("sentinel")
+        self._spec = spec
+        self._known = spec.of("sentinel")
         super().__init__([(server.address, server.port) for server in self._known], **options)
 
     def discover_master(self, service_name: str) -> Any:
         if (now := self._spec.of("sentinel")) != self._known:
             addresses = [(server.address, server.port) for server in now]
-            self._known, self.sentinels = now, Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
+            self._known = now
+            self.sentinels = Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
         return reached_at(self._spec.of("redis"), *super().discover_master(service_name))
 
 
@@ -319,12 +337,14 @@ def sentinel_client(spec: Spec, number: int) -> Write:
 
 
 def _write(spec: Spec, client: redis.Redis) -> str:
-    client.rpush(key(spec.run, "applications"), stored := stock_id())
+    """Append a new id, and return it."""
+    stored = stock_id()
+    client.rpush(key(spec.run, "applications"), stored)
     return stored
 
 
 class _FromFile(redis.CredentialProvider):
-    """An account whose password is read for each connection. The probers renew that file when they are refused."""
+    """An account whose password is read for each connection. Our own writers renew that file after a rotation."""
 
     def __init__(self, username: str, password_file: str) -> None:
         self.username, self._file = username, password_file

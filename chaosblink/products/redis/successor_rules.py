@@ -2,7 +2,10 @@
 
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
 work. `servers.each(reader)` calls a reader for every server, and returns the results by name. `Failover` repeats the
-Sentinels' choice, and `fixes` words the commands that repair a finding.
+Sentinels' choice, and `fixes` words the commands that repair a finding. Its `candidates` are the replicas that may be
+promoted, and its `views` say what each Sentinel knows. `Successor` is the prediction that the output shows.
+
+The *service* is the address that applications use. `servers.unlisted` counts servers that the user has not named.
 """
 
 from __future__ import annotations
@@ -55,13 +58,14 @@ def candidate(servers: Servers) -> Found:
         if not replicas:
             yield f"{servers.leader.name} has no working replica"
             return
-        yield Finding("replica-priority is 0 on every replica", _to_admit(servers, replicas))
+        yield Finding("replica-priority is 0 on every replica", _fix_for_priority(servers, replicas))
         return
     failover = Failover(servers)
     for server_name, master in failover.astray.items():
         why = f"{server_name} watches {address_of(master)}, which is not {failover.leader}"
         fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
-        yield (Risk if failover.views else Finding)(why, fix)
+        severity = Risk if failover.views else Finding  # a Sentinel that watches the right master can still act
+        yield severity(why, fix)
     if not failover.views and not failover.astray:
         yield Finding(f"no Sentinel watches {failover.leader}", "correct sentinel.master")
     for server_name, view in failover.views.items():
@@ -78,7 +82,7 @@ def candidate(servers: Servers) -> Found:
     yield Successor(failover.leader, names)
 
 
-def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
+def _fix_for_priority(servers: Servers, replicas: dict[str, State]) -> str:
     """Return how to raise the replicas' priority, with a command only for those that follow this master.
 
     An operator may hold a replica back until it has the data.
@@ -100,7 +104,8 @@ def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    for name in (failover := Failover(servers)).candidates:
+    failover = Failover(servers)
+    for name in failover.candidates:
         yield from _refused_commands(servers, name, failover)
 
 
@@ -118,7 +123,9 @@ def redirection(servers: Servers) -> Found:
     for name in sorted(failover.states.keys() - failover.candidates.keys()):
         yield from _refused_commands(servers, name, failover)
     reached = {name for view in failover.views.values() for name in failover.reached(view)}
-    for name in sorted(failover.states.keys() - reached - {failover.leader}) if reached else ():
+    if not reached:  # `candidate` reports that
+        return
+    for name in sorted(failover.states.keys() - reached - {failover.leader}):
         if not failover.is_chained(name):
             yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
 
@@ -156,12 +163,12 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
 )
 def spare_replica(servers: Servers) -> Found:
     if len(servers.answers) < 2:
-        servers.compared(read_state)  # it raises the reason
+        servers.compared(read_state)  # with a single server, this raises NotApplicable or NotChecked
     states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
-    remaining = len(servers.followers) + servers.unlisted - 1
+    remaining = len(servers.followers) + servers.unlisted - 1  # the replicas of a new master, at best
     demanding = {name: state for name, state in states.items() if _replicas_needed(state) > remaining}
     fix = ""
-    if remaining > 0 and demanding:  # the present value may be all that stops a master which is cut off
+    if remaining > 0 and demanding:  # never propose 0, because then nothing would stop a master that is cut off
         fix = fixes.unless_failover_pending(
             servers, f"add a replica, or {fixes.to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
         )
@@ -195,15 +202,23 @@ def room(servers: Servers) -> Found:
     for name, state in Failover(servers).candidates.items():
         info = state.info
         is_full = 0 < info["maxmemory"] < info["used_memory"] - info.get("mem_not_counted_for_evict", 0)
-        expiring = any(isinstance(each, dict) and each.get("expires") for each in info.values())
-        if is_full and not info["maxmemory_policy"].startswith(("allkeys", "volatile") if expiring else "allkeys"):
+        if is_full and not _can_evict(state):
             why = f"{name} holds more than its maxmemory of {info['maxmemory_human']}, which only a replica may"
             yield Finding(why, "raise its maxmemory, if the machine has room")
-        if info["aof_last_write_status"] != "ok" or (info["rdb_last_bgsave_status"] != "ok" and _must_save(state)):
+        if info["aof_last_write_status"] != "ok" or (
+            info["rdb_last_bgsave_status"] != "ok" and _refuses_writes_unless_saved(state)
+        ):
             yield f"{name} cannot save"
 
 
-def _must_save(server: State) -> bool:
+def _can_evict(server: State) -> bool:
+    """Return whether a full server can make room. A `volatile` policy evicts only keys with an expiry."""
+    info = server.info
+    has_expiring_keys = any(isinstance(each, dict) and each.get("expires") for each in info.values())
+    return bool(info["maxmemory_policy"].startswith(("allkeys", "volatile") if has_expiring_keys else "allkeys"))
+
+
+def _refuses_writes_unless_saved(server: State) -> bool:
     return bool(server.settings["save"]) and server.settings["stop-writes-on-bgsave-error"] == "yes"
 
 
@@ -219,7 +234,8 @@ def _must_save(server: State) -> bool:
 def service(servers: Servers) -> Found:
     if "service" not in servers.entry or servers.is_endpoint:
         raise NotApplicable
-    leader, entrances = servers.leader, servers.component.service.entrances
+    leader = servers.leader
+    entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
     if is_tied_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
     else:

@@ -26,7 +26,7 @@ NO_PASSWORD = "it needs a password that its container does not show"
 def ask(door: Door, kind: str) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     refusal = None
-    for source, password in {"": "", **door.secrets}.items():
+    for source, password in {"": "", **door.secrets}.items():  # first without a password
         options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), ASK_TIMEOUT_S)
         options |= {"password": password or None, "decode_responses": True, "retry": Retry(NoBackoff(), 0)}
         try:
@@ -53,19 +53,22 @@ def _ask_server(link: redis.Redis) -> Told:
     if info.get("cluster_enabled"):
         return Told("redis", unsupported=CLUSTER_MODE)
     leads = info["role"] == "master"
-    cluster = str(info.get("master_replid", "")) if leads or info.get("master_link_status") == "up" else ""
+    is_in_sync = leads or info.get("master_link_status") == "up"
+    cluster = str(info.get("master_replid", "")) if is_in_sync else ""  # a master and its replicas share that id
     return Told("redis", cluster=cluster, leads=leads, identity=str(info["run_id"]))
 
 
 def watching(sentinel: Told, servers: list[Told]) -> Told:
-    """Return a Sentinel's answer with the name and the timeout under which it watches these servers."""
-    identities = {report.identity for report in servers if report.identity}
-    fitting = {name: waits for name, (runid, waits) in sentinel.facts.items() if runid in identities or not identities}
-    if not fitting:
+    """Return a Sentinel's report, completed with the name and the timeout under which it watches these servers."""
+    run_ids = {report.identity for report in servers if report.identity}
+    timeouts_s = {
+        name: timeout_s for name, (runid, timeout_s) in sentinel.facts.items() if runid in run_ids or not run_ids
+    }
+    if not timeouts_s:
         return replace(sentinel, outsider="it watches another master") if sentinel.facts else sentinel
-    name = next(iter(fitting))
-    comment = f"a guess: they also watch {', '.join([*fitting][1:])}" if len(fitting) > 1 else ""
-    return replace(sentinel, settings={"master": Guess(name, comment)}, waits_s=fitting[name])
+    name, *other_names = timeouts_s
+    comment = f"a guess: they also watch {', '.join(other_names)}" if other_names else ""
+    return replace(sentinel, settings={"master": Guess(name, comment)}, waits_s=timeouts_s[name])
 
 
 def unsupported(servers: RunningServers) -> str:
@@ -82,16 +85,21 @@ def unsupported(servers: RunningServers) -> str:
 
 def replicas(servers: RunningServers) -> Members:
     """Compare the file with the servers that the Sentinels could promote. Run ids are the same under any address."""
-    sentinels, listed = servers.neighbour("sentinel"), {}
+    sentinels = servers.neighbour("sentinel")
+    listed = {}  # the servers' names by run id
     for instance in servers.instances():
         with servers.client(instance) as link:
             listed[str(link.info("server")["run_id"])] = instance.name
-    name, unlisted, problems = sentinels.service.value("master"), {}, []
+    name = sentinels.service.value("master")
+    unlisted = {}
+    problems = []
     for sentinel in sentinels.instances():
         with sentinels.client(sentinel) as link:
-            known = [link.sentinel_masters()[name], *link.sentinel_slaves(name)]
+            master = link.sentinel_masters()[name]
+            known = [master, *link.sentinel_slaves(name)]
         alive = {str(each["runid"]): each for each in known if _is_alive(each)}
-        if not listed.keys() & {str(known[0]["runid"])} and not listed.keys() & alive.keys():
+        watches_other_servers = str(master["runid"]) not in listed and not listed.keys() & alive.keys()
+        if watches_other_servers:
             return Members()  # the store's own check names the master that they watch instead
         for runid, each in alive.items():
             if runid not in listed and each.get("slave-priority") != 0:
@@ -104,7 +112,8 @@ def replicas(servers: RunningServers) -> Members:
 
 def sentinels(servers: RunningServers) -> Members:
     """Compare the file with the Sentinels that vote."""
-    instances, name = servers.instances(), servers.service.value("master")
+    instances = servers.instances()
+    name = servers.service.value("master")
     for instance in instances:
         with servers.client(instance) as link, suppress(redis.ResponseError):  # Redis's check names a wrong master
             others = [each for each in link.sentinel_sentinels(name) if _is_alive(each)]

@@ -55,27 +55,28 @@ def of_servers(servers: Servers) -> Found:
         raise NotApplicable
     states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
     for server_name, state in states.items():
-        yield from _states_of(server_name, state.info)
+        yield from _unusual_states(server_name, state.info)
     for server_name, state in states.items():
         yield from (NotUnderstood(name, server_name, why) for name, why in settings.doubts(state).items())
     for name in settings.ALIKE:
         if len({state.settings[name] for state in states.values() if name in state.settings}) > 1:
             yield NotUnderstood(name, why="it differs between the servers, so a new master may refuse the others")
-    for leader in (states[server.name] for server in servers.leaders if server.name in states):
-        yield from _without_room(leader, states)
+    for leader in servers.leaders:
+        if leader.name in states:
+            yield from _replicas_short_of_connections(states[leader.name], states)
 
 
-def _states_of(one: str, info: Fields) -> Found:
+def _unusual_states(server_name: str, info: Fields) -> Found:
     """Yield the unusual states and the unknown modules in a server's INFO."""
     for name, (usual, why) in _STATES.items():
         if info.get(name, usual) != usual:
-            yield NotUnderstood(name, one, why)
+            yield NotUnderstood(name, server_name, why)
     for module in (str(each["name"]) for each in info.get("modules", ())):
         if module.lower() not in settings.MODULES:
-            yield NotUnderstood(f"module {module}", one)
+            yield NotUnderstood(f"module {module}", server_name)
 
 
-def _without_room(leader: State, states: dict[str, State]) -> Found:
+def _replicas_short_of_connections(leader: State, states: dict[str, State]) -> Found:
     """Yield each replica that could not take the master's clients besides its own."""
     for name, state in states.items():
         clients = state.info["connected_clients"] + leader.info["connected_clients"]
@@ -108,18 +109,18 @@ def of_sentinels(servers: Servers) -> Found:
         yield Unexamined(f"resolve-hostnames and the timers of {', '.join(hidden)}, which the account may not read")
     own = {name: values for name, values in read.items() if values}
     for name, values in own.items():
-        rest = {key: value for key, value in values.items() if not settings.SENTINELS_OWN.fullmatch(key)}
-        changed = {key: value for key, value in rest.items() if key in settings.TIMERS or not settings.is_off(value)}
-        yield from not_understood({name: changed}, (), settings.TIMERS)
+        unjudged = {key: value for key, value in values.items() if not settings.SENTINELS_OWN.fullmatch(key)}
+        in_use = {key: value for key, value in unjudged.items() if key in settings.TIMERS or not settings.is_off(value)}
+        yield from not_understood({name: in_use}, known=(), defaults=settings.TIMERS)
     for _, every in views_by_master(servers):
         views = {name: view for name, view in every.items() if view.master}
         for name, view in views.items():
-            yield from (setting._replace(server=name) for setting in _of_view(view, len(views)))
-        yield from _between(views)
-        yield from _names(servers, views, own)
+            yield from (setting._replace(server=name) for setting in _unusual_in_view(view, len(views)))
+        yield from _differences_between(views)
+        yield from _dependence_on_dns(servers, views, own)
 
 
-def _of_view(view: View, watching: int) -> list[NotUnderstood]:
+def _unusual_in_view(view: View, watching: int) -> list[NotUnderstood]:
     """Return what is unusual in one Sentinel's view of a master that so many Sentinels are `watching`."""
     master = view.master
     rest = (name for name, value in master.items() if not settings.is_off(value))
@@ -136,7 +137,7 @@ def _of_view(view: View, watching: int) -> list[NotUnderstood]:
     return found + [NotUnderstood(name, why=why) for name, is_so, why in states if is_so]
 
 
-def _between(views: Views) -> Found:
+def _differences_between(views: Views) -> Found:
     """Yield the differences between the Sentinels' views of one master."""
     if len({view.master["config-epoch"] for view in views.values()}) > 1:
         yield NotUnderstood("config-epoch", why="it differs, so the Sentinels' greetings may not arrive")
@@ -147,7 +148,7 @@ def _between(views: Views) -> Found:
         yield Unexamined(f"what the Sentinels' client-reconfig-script {scripts[0]} does")
 
 
-def _names(servers: Servers, views: Views, own: dict[str, Fields]) -> Found:
+def _dependence_on_dns(servers: Servers, views: Views, own: dict[str, Fields]) -> Found:
     """Name the host names on which a failover depends. Sentinels and replicas look them up in their only thread.
 
     A container engine forgets a dead container's name, and passes the question on to a server that may never answer.
@@ -156,17 +157,24 @@ def _names(servers: Servers, views: Views, own: dict[str, Fields]) -> Found:
     entries = [each for view in views.values() for each in (view.master, *view.replicas, *view.peers)]
     names = sorted({each[key] for each in entries for key in ("ip", "master-host") if _is_name(each.get(key, "?"))})
     in_containers = any(CONTAINERS in part.written for part in servers.parts.values())
-    if doubtful := [name for name in names if in_containers or name.rstrip(".").count(".") < 2]:
+    if doubtful := [name for name in names if in_containers or not _is_fully_qualified(name)]:
         yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_BLOCKS}")
     elif names:
         yield Assumed(f"DNS answers at once for {', '.join(names)} when that server is gone")
-    for one in (one for one in views if one in own):
-        if (own[one].get("resolve-hostnames"), own[one].get("announce-hostnames")) == ("yes", "no"):
+    for sentinel in views:
+        values = own.get(sentinel, {})
+        if values.get("resolve-hostnames") == "yes" and values.get("announce-hostnames") == "no":
             why = "without announce-hostnames, it does not show whether it watches a name that can vanish"
-            yield NotUnderstood("resolve-hostnames", one, why)
+            yield NotUnderstood("resolve-hostnames", sentinel, why)
+
+
+def _is_fully_qualified(name: str) -> bool:
+    return name.rstrip(".").count(".") >= 2
 
 
 def _is_name(host: str) -> bool:
+    """Return whether a host needs a DNS lookup. A Sentinel shows `?` for a master that it does not know yet."""
     with suppress(ValueError):
-        return not ipaddress.ip_address(host)
+        ipaddress.ip_address(host)
+        return False
     return host not in ("?", "", "localhost")

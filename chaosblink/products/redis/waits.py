@@ -13,6 +13,14 @@ def of_sentinels(down_after_ms: float, info_ms: float) -> list[Wait]:
     ping = min(PING_MS, down_after_ms)
     says = f"Sentinel waits {down_after_ms / 1000:g} s for its master"
     return [
-        Wait(LEADER, down_after_ms - ping, down_after_ms + ping, says, ("down-after-milliseconds",)),
-        Wait(PROXY, 0, info_ms, "Sentinel looks for the promotion once a second", proxy="Sentinel"),
+        Wait(
+            LEADER,
+            least_ms=down_after_ms - ping,
+            most_ms=down_after_ms + ping,
+            says=says,
+            settings=("down-after-milliseconds",),
+        ),
+        Wait(
+            PROXY, least_ms=0, most_ms=info_ms, says="Sentinel looks for the promotion once a second", proxy="Sentinel"
+        ),
     ]

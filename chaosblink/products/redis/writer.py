@@ -4,6 +4,9 @@ A *path* is one way of writing, and has its own list. It finds the master by ask
 proxy, which the code calls the *edge*. The engine calls `operate` for each attempt. After an error, `verdict` decides
 between `fail`, if nothing can have been written, and `unknown`. Timed paths give up after a deadline, and measure the
 outage. *Patient* paths wait for any answer, and so catch a write that a frozen old master acknowledges late.
+
+A *set* is one master with its replicas. The run's `Spec` has the servers' current addresses, and `Kept` is a pool of
+connections. A *managed* Redis has only a provider's address, and no Sentinels.
 """
 
 from __future__ import annotations
@@ -50,9 +53,12 @@ class MasterOfSet:
         """`name` is the Sentinels' name of the set, `set-1`; `sentinels` tells where they are now."""
         self._name = name
         self._sentinels = sentinels
-        self._password, self._username, self._password_file = password, username, password_file
+        self._password = password
+        self._username = username
+        self._password_file = password_file
         self._known: tuple[str, int] | None = None
         self._asked = 0.0
+        """When we last asked, on the monotonic clock."""
         self._asking = asyncio.Lock()
         self._links: dict[str, Connection] = {}
         self._last: list[str] = []
@@ -86,7 +92,7 @@ class MasterOfSet:
             await link.disconnect(nowait=True)
 
     async def _ask(self) -> tuple[str, int] | None:
-        for sentinel in sorted(self._sentinels(), key=self._turn):
+        for sentinel in sorted(self._sentinels(), key=self._rank):
             try:
                 reply = await self._question(sentinel)
             except (RedisError, OSError):
@@ -114,7 +120,7 @@ class MasterOfSet:
     def _ask_last(self, sentinel: Instance) -> None:
         self._last = [*(name for name in self._last if name != sentinel.name), sentinel.name]
 
-    def _turn(self, sentinel: Instance) -> int:
+    def _rank(self, sentinel: Instance) -> int:
         """Return a Sentinel's rank in the order of asking."""
         return self._last.index(sentinel.name) if sentinel.name in self._last else -1
 
@@ -131,19 +137,25 @@ class RedisPath(Path):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Redis."""
-        self._spec, self._route = spec, RedisRoute.of(spec)
+        self._spec = spec
+        self._route = RedisRoute.of(spec)
         self._stays_open = spec.states("redis", "keeps_idle_connections")
         self._password = secret(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = key(spec.run, path.path)
-        self._fresh, self._wait = path.path.endswith("/fresh"), False
-        self._master = _master(spec, self._route, path.path)
+        self._fresh = path.path.endswith("/fresh")
+        self._wait = False
+        """Whether each write is followed by WAIT."""
+        self._master = _master_finder(spec, self._route, path.path)
         self._edges = None if self._master else turns(self._route.edge_address)
+        """Yields the proxy's addresses in a rotating order."""
         if self._route.managed:
             names.prepare(self._route.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
         self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
+        """The server that each connection through the proxy has reached."""
         self._asks_who = self._route.is_proxied and not self._master
+        """Whether a new connection asks which server that is."""
         self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
 
     async def operate(self, attempt: Attempt) -> None:
@@ -151,12 +163,12 @@ class RedisPath(Path):
         link = await (self._connect() if self._fresh else self._take())
         is_reusable = False
         try:
-            attempt.server = self._server(link)
+            attempt.server = self._server_name(link)
             attempt.sent = True
             await command(link, "RPUSH", self._key, attempt.id)
             if self._wait:
                 attempt.step = "WAIT"
-                await command(link, "WAIT", "1", "0")
+                await command(link, "WAIT", "1", "0")  # for one replica, without a timeout
             is_reusable = True
         finally:
             if not is_reusable:
@@ -173,15 +185,17 @@ class RedisPath(Path):
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Once sent, only an error reply to the write itself proves that nothing was appended."""
         attempt.said = quotes.safe(str(error), [self._password]) if code(error) else ""
-        if attempt.step:
+        if attempt.step:  # RPUSH succeeded, and only WAIT failed
             return "unknown", f"{attempt.step}:{reason(error)}"
         return judge(error, attempt, is_certain(error), reason(error))
 
     async def _take(self) -> Connection:
         """Return a kept connection, but none that the server may have closed because it was idle."""
         while True:
-            link, now = await self._kept.take(), time.monotonic()
-            if self._stays_open or now - self._idle_since.pop(link, now) < SHORTEST_IDLE_TIMEOUT_S:
+            link = await self._kept.take()
+            now = time.monotonic()
+            idle_s = now - self._idle_since.pop(link, now)
+            if self._stays_open or idle_s < SHORTEST_IDLE_TIMEOUT_S:
                 return link
             self._kept.drop()
             await link.disconnect(nowait=True)
@@ -192,11 +206,11 @@ class RedisPath(Path):
             name = self._spec.name_of("redis", host)
             self._master.doubt(next((server.address for server in self._spec.of("redis") if server.name == name), host))
 
-    def _server(self, link: Connection) -> str:
+    def _server_name(self, link: Connection) -> str:
         """Return the name of the server at the other end of a connection; empty if a proxy hides it."""
-        return (
-            self._spec.name_of("redis", link.host, int(link.port)) if self._master else self._behind_edge.get(link, "")
-        )
+        if self._master:
+            return self._spec.name_of("redis", link.host, int(link.port))
+        return self._behind_edge.get(link, "")
 
     async def _connect(self) -> Connection:
         if self._master:
@@ -243,10 +257,11 @@ class RedisPath(Path):
         await link.disconnect(nowait=True)
 
 
-def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
+def _master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
     """Return how a path asks the Sentinels for its master; None if it writes through a proxy or an endpoint."""
     store = path.partition("/")[0]
-    if store == "redis-master" or route.managed or (route.is_proxied and kind_of(path) != DIRECT):
+    is_edge_path = store == "redis-master"  # other stores are named after their set, as in `redis-1`
+    if is_edge_path or route.managed or (route.is_proxied and kind_of(path) != DIRECT):
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
@@ -267,8 +282,10 @@ class RedisReadPath(Path):
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Redis, or no member of the set."""
         store = path.path.partition("/")[0]
-        self._spec, self._ordinal = spec, int(store.removeprefix("redis-")) - 1
+        self._spec = spec
+        self._ordinal = int(store.removeprefix("redis-")) - 1  # its set, counted from 0
         self._answered = ""
+        """The name of the server that answered last."""
         if not self._members():
             raise ValueError(f"{path.path} needs the members of its set")
         self._route = RedisRoute.of(spec)
@@ -289,7 +306,8 @@ class RedisReadPath(Path):
         Raises the last one's error when none answers.
         """
         attempt.sent = True
-        waiting, asked = self._members(), dict[asyncio.Task[None], Instance]()
+        waiting = self._members()
+        asked: dict[asyncio.Task[None], Instance] = {}
         failure: BaseException | None = None
         try:
             while waiting or asked:

@@ -23,7 +23,7 @@ _HVAC_TIMEOUT_S = 30
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through hvac. It knows only one host, so an application with a list has a client for each."""
-    search = Search([_client(spec, route) for route in VaultRoute.of(spec).ways()])
+    search = Search([_client(spec, route) for route in VaultRoute.of(spec).ways()])  # stays with a host that works
 
     def write() -> object:
         chosen = search.order()[0]
@@ -47,11 +47,12 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
     store = partial(client.secrets.kv.v2.create_or_update_secret, secret={"chaos": "1"}, mount_point=route.mount)
 
     def write() -> Acknowledged:
-        # A guest's token may create secrets but not update them, and the engine may have `cas_required`.
+        stored = stock_id()
         try:
-            store(f"{folder(spec.run)}/{(stored := stock_id())}", cas=0)
+            # cas=0 only creates. The user's token may not be allowed to update, and the engine may have `cas_required`.
+            store(f"{folder(spec.run)}/{stored}", cas=0)
         except hvac.exceptions.Forbidden:
-            if not (newer := newer_token(route, client.token)):
+            if not (newer := newer_token(route, client.token)):  # the user may have rotated the token
                 raise
             client.token = newer
             return write()

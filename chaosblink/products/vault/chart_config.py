@@ -2,6 +2,9 @@
 
 The configuration is HCL or JSON, in a mounted file or a variable. It consists of blocks with a type, such as
 `storage "raft" { ... }`.
+
+A container's `readable` has its mounted files by path, `words` its command, and `unseen` names configuration that comes
+from outside the manifests.
 """
 
 from __future__ import annotations
@@ -42,7 +45,11 @@ def config_texts(server: Container) -> list[str]:
     """Return the files and variables that hold a server's configuration."""
     found = [content for path, content in server.readable.items() if re.search(r"\.(hcl|json)$", path)]
     found.append(server.variable("(VAULT|BAO)_LOCAL_CONFIG"))
-    return [one for one in found if one and len(one) < _LONGEST and not re.search(r'(?m)^path "', one)]
+    return [text for text in found if text and len(text) < _LONGEST and not _is_policy(text)]
+
+
+def _is_policy(text: str) -> bool:
+    return bool(re.search(r'(?m)^path "', text))
 
 
 def blocks_under(data: Any, key: str) -> list[dict[str, Any]]:
@@ -54,7 +61,10 @@ def blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the type and the settings of each block such as `listener "tcp"`."""
     found = [block for content in config_texts(server) for block in blocks_under(parse_config(content), key)]
     return [
-        (str(kind).partition("#")[0], one) for block in found for kind in block for one in blocks_under(block, kind)
+        (str(block_type).partition("#")[0], settings)  # without the suffix from `parse_config`
+        for block in found
+        for block_type in block
+        for settings in blocks_under(block, block_type)
     ]
 
 
@@ -83,8 +93,11 @@ def states_that_fail(server: Container, probe: str) -> list[str]:
     if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
         return ["uninitialised", "sealed"]
     path = text_at(server.spec, probe, "httpGet", "path")
-    cures = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
-    return [state for state, cure in cures.items() if "sys/health" in path and not re.search(f"[?&]{cure}", path)]
+    if "sys/health" not in path:
+        return []
+    # The parameter with which the health page succeeds in each state.
+    parameters = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
+    return [state for state, parameter in parameters.items() if not re.search(f"[?&]{parameter}", path)]
 
 
 def has_seal(server: Container) -> bool:

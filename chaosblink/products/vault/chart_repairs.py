@@ -1,4 +1,8 @@
-"""The Helm values that repair what the chart rules find in vault-helm and openbao-helm."""
+"""The Helm values that repair what the chart rules find in vault-helm and openbao-helm.
+
+A rule asks for a repair by its name, and the output prints those values for the user to paste. A `Workload` is a
+rendered StatefulSet or Deployment, and `comes_from` tells which template has made it.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +32,10 @@ def repairs_for(workload: Workload) -> dict[str, Values]:
     server = workload.containers[0]
     storage, settings = storage_of(server)
     keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
-    listeners = [one.keys() - {"address", "cluster_address"} for _, one in blocks(server, "listener")]
-    is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
-    if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
+    listener_keys = [listener.keys() - {"address", "cluster_address"} for _, listener in blocks(server, "listener")]
+    is_plain = keys <= _PLAIN_KEYS and listener_keys in ([], [{"tls_disable"}])
+    has_plain_storage = storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}
+    if is_plain and has_plain_storage:  # replacing the configuration loses nothing of the user's
         raft = {"enabled": True, "config": _raft_config(workload, "openbao" if server.name == "openbao" else "vault")}
         repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, workload.replicas), "raft": raft}}}
     elif storage == "raft":

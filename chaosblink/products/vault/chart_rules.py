@@ -1,9 +1,9 @@
-"""The chart rules for Vault and OpenBao.
+"""Checks whether a Helm chart's Vault or OpenBao will start and fail over, from its rendered manifests (the *release*).
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
-a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
-as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
-values from `chart_repairs.py` that would fix a violation.
+Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
+manifests do not tell. A container's `everything` is its command, variables and files as one text, `unseen` names
+configuration from outside the manifests, and `keeps` tells whether a path is on a volume that outlives the pod.
+`release.repair` returns the Helm values from `chart_repairs.py` that would fix a violation.
 """
 
 from __future__ import annotations
@@ -93,10 +93,12 @@ def config(release: ChartRelease) -> ChartFindings:
                 f"the configuration of {server} is no valid HCL", "check its quotes and braces", settings=(_CONFIG,)
             )
         yield undecided
-        workload, listeners = server.workload, listeners_of(server)
-        for _, one in () if _is_injected(workload) or workload.init_containers else blocks(server, "listener"):
-            for key in () if is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
-                if text_at(one, key).startswith("/") and not server.mount_of(text_at(one, key)):
+        workload = server.workload
+        listeners = listeners_of(server)
+        may_get_files_later = _is_injected(workload) or workload.init_containers
+        for _, listener in () if may_get_files_later else blocks(server, "listener"):
+            for key in () if is_on(listener, "tls_disable") else ("tls_cert_file", "tls_key_file"):
+                if text_at(listener, key).startswith("/") and not server.mount_of(text_at(listener, key)):
                     yield Violation(f"the {key} of {server} is in none of its volumes", settings=(whole_name(key),))
         if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
             yield Violation(
@@ -118,9 +120,8 @@ def _is_injected(workload: Workload) -> bool:
 
 
 def _annotation(workload: Workload, name: str) -> str:
-    return workload.annotations.get(f"vault.hashicorp.com/{name}") or workload.annotations.get(
-        f"openbao.org/{name}", ""
-    )
+    annotations = workload.annotations
+    return annotations.get(f"vault.hashicorp.com/{name}") or annotations.get(f"openbao.org/{name}", "")
 
 
 @chart_rule(
@@ -135,15 +136,12 @@ def injection(release: ChartRelease) -> ChartFindings:
     for workload in filter(_is_injected, release.workloads):
         yield HOLDS
         account = release.find("ServiceAccount", workload.namespace, text_at(workload.spec, "serviceAccountName"))
-        key, paths = (
-            "automountServiceAccountToken",
-            [path for container in workload.containers for path in container.mounts],
-        )
+        key = "automountServiceAccountToken"
+        paths = [path for container in workload.containers for path in container.mounts]
         has_token = (text_at(workload.spec, key) or text_at(account and account.data, key)) != "false"
-        has_own = _annotation(workload, "agent-service-account-token-volume-name") or "serviceaccount" in " ".join(
-            paths
-        )
-        if not (has_token or has_own) and _annotation(workload, "auth-type") in ("", "kubernetes"):
+        token_volume = _annotation(workload, "agent-service-account-token-volume-name")
+        mounts_a_token = token_volume or "serviceaccount" in " ".join(paths)
+        if not (has_token or mounts_a_token) and _annotation(workload, "auth-type") in ("", "kubernetes"):
             why = f"{workload} has no service account token, so the injector denies its pods"
             yield Violation(why, values=release.repair(workload, "vault-injection"))
         folder = _annotation(workload, "secret-volume-path") or "/vault/secrets"
@@ -201,41 +199,40 @@ def quorum(release: ChartRelease) -> ChartFindings:
 )
 def join(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
-        workload, (kind, settings) = server.workload, storage_of(server)
+        workload = server.workload
+        kind, settings = storage_of(server)
         if undecided:
             yield undecided
         elif kind == "raft" and workload.replicas > 1:
             values = release.repair(workload, "raft")
-            yield Violation(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
+            yield Violation(why, values=values) if (why := _why_join_fails(release, server)) else HOLDS
             node_id = text_at(settings, "node_id")
-            if node_id and not re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id)) and _is_as_written(server):
+            has_placeholder = re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id))  # such as HOSTNAME
+            if node_id and not has_placeholder and _is_as_written(server):
                 yield Violation(
                     f"all servers of {server} have the same `node_id`",
                     "remove `node_id`",
                     values,
                     settings=("node_id",),
                 )
-            yield from _unreachable(release, server)
+            yield from _check_cluster_address(release, server)
 
 
-def _unjoinable(release: ChartRelease, server: Container) -> str:
+def _why_join_fails(release: ChartRelease, server: Container) -> str:
     """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
-    workload, settings = server.workload, storage_of(server)[1]
+    workload = server.workload
+    _, settings = storage_of(server)
     joins = blocks_under(settings, "retry_join")
     if any("auto_join" in one for one in joins) or text_at(settings, "retry_join"):
         return ""
     urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
     hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
     if not hosts:
-        near = [
-            container
-            for other_workload in release.workloads
-            if other_workload.is_job or other_workload is workload
-            for container in other_workload.containers
-        ]
-        is_scripted = any("raft join" in container.everything for container in near)
+        jobs_and_servers = [other for other in release.workloads if other.is_job or other is workload]
+        containers = [container for other in jobs_and_servers for container in other.containers]
+        is_scripted = any("raft join" in container.everything for container in containers)
         return "" if is_scripted else f"{server} has no `retry_join`, so each server must be joined by hand"
-    if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):
+    if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):  # a single pod, as in vault-0.vault-internal
         return f"the `retry_join` of {server} names only one server, which may be down"
     if all(_is_no_peer(release, workload, host) for host in hosts):
         return f"no `retry_join` of {server} names one of its pods, such as {workload.name}-0"
@@ -248,7 +245,7 @@ def _unjoinable(release: ChartRelease, server: Container) -> str:
     return ""
 
 
-def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
+def _check_cluster_address(release: ChartRelease, server: Container) -> ChartFindings:
     """Yield why the leader cannot reach a server that joins."""
     addresses = re.findall(r"""(?i)cluster_addr["']? *[=:] *["']?([^\s"']*)""", server.everything)
     is_fixed = addresses and all(re.fullmatch(r"https?://[a-z0-9.:-]+", one) for one in addresses)
@@ -259,20 +256,12 @@ def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
             settings=("(?i)cluster_addr(?!ess)",),
         )
     peers = release.find("Service", server.workload.namespace, text_at(server.workload.object.spec, "serviceName"))
-    if (
-        peers
-        and any(f".{peers.name}" in one for one in addresses)
-        and "sealed" in states_that_fail(server, "readinessProbe")
-    ):
+    uses_pod_names = peers and any(f".{peers.name}" in address for address in addresses)
+    if peers and uses_pod_names and "sealed" in states_that_fail(server, "readinessProbe"):
         is_published = is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
         why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
-        yield (
-            HOLDS
-            if is_published
-            else Violation(
-                why, "set `publishNotReadyAddresses: true` in that Service", settings=("publishNotReadyAddresses:",)
-            )
-        )
+        fix = "set `publishNotReadyAddresses: true` in that Service"
+        yield HOLDS if is_published else Violation(why, fix, settings=("publishNotReadyAddresses:",))
 
 
 def _is_no_peer(release: ChartRelease, workload: Workload, host: str) -> bool:
@@ -352,21 +341,18 @@ def service(release: ChartRelease) -> ChartFindings:
         str(resource.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for resource in release.every(kind)
     )
     for server, undecided in vault_servers(release):
-        for resource in (
-            resource for resource in release.every("Service") if server.workload in release.behind(resource)
-        ):
+        for resource in (each for each in release.every("Service") if server.workload in release.behind(each)):
             selector = texts_at(resource.spec, "selector")
             label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
             if not label:
                 continue
             yield undecided
+            has_clients = resource in used or f"'{resource.name}'" in routes
             if not undecided and "kubernetes" not in dict(blocks(server, "service_registration")):
                 why = f"the {resource} selects the label {label}, which {server} sets only with `service_registration`"
                 values = release.repair(server.workload, "raft") if storage_of(server)[0] == "raft" else None
                 yield Violation(why, values=values, at=server.workload.object, settings=(_CONFIG,))
-            elif resource.spec.get("publishNotReadyAddresses") is True and (
-                resource in used or f"'{resource.name}'" in routes
-            ):
+            elif resource.spec.get("publishNotReadyAddresses") is True and has_clients:
                 why = f"the {resource} includes pods that are not ready, so it keeps a dead leader"
                 values = release.repair(server.workload, "vault-service")
                 yield Violation(
@@ -388,12 +374,14 @@ def injector(release: ChartRelease) -> ChartFindings:
         for resource in release.every("MutatingWebhookConfiguration")
         for hook in mappings_at(resource.data, "webhooks")
     ]
-    for hook in hooks if any(map(_is_injected, release.workloads)) else ():
+    if not any(map(_is_injected, release.workloads)):
+        return
+    for hook in hooks:
         place = mapping_at(hook, "clientConfig", "service")
         resource = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
-        for workload in (
-            release.behind(resource) if resource and re.match("vault|openbao", text_at(hook, "name")) else ()
-        ):
+        if not resource or not re.match("vault|openbao", text_at(hook, "name")):
+            continue
+        for workload in release.behind(resource):
             policy = text_at(hook, "failurePolicy") or "Fail"
             why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
             yield Violation(why, values=release.repair(workload, "vault-injector")) if workload.replicas == 1 else HOLDS

@@ -19,7 +19,7 @@ from chaosblink.instances import PlatformError
 KEPT_VALID_S = 900
 """A token with fewer seconds left is renewed. This outlasts the longest fault."""
 REQUESTS_A_SECOND = 40
-"""About what the writers, the stock client and the observer send to the leader while Vault is under fault."""
+"""About how many requests all our clients together send to the leader during a fault."""
 TRIAL_S = 2.0
 """For how long the quotas are tested."""
 
@@ -56,7 +56,7 @@ def advised(refusal: Answered) -> str:
 def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
     """Yield an obstacle unless the mount is a KV v2 engine. Its first segments may name a namespace."""
     segments = mount.split("/")
-    for depth in range(len(segments)):
+    for depth in range(len(segments)):  # we do not know how many segments are the namespace, so try each number
         answer = link.get("/".join(["/v1", *segments[:depth], "sys/internal/ui/mounts", *segments[depth:]]))
         if answer.is_success:
             engine = answer.json()["data"]
@@ -70,34 +70,36 @@ def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
 def of_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
     """Yield why the token cannot outlast the run. It is renewed, because only that shows the limits of its issuer."""
     try:
-        token = _looked_up(link)
+        token = _look_up_token(link)
     except Answered as refusal:
-        if refusal.status != 403:
+        if refusal.status != 403:  # a token without the default policy may not look itself up, but can still write
             raise
         yield Concern(f"the token's TTL is unknown, and it is not renewed: {refusal}")
         return
     if token["num_uses"]:
         yield Obstacle("the token has a use limit, and a run needs thousands of requests; create one without num_uses")
     elif token["expire_time"] and token["ttl"] < demand.run_s:
-        yield from _of_lifetime(link, token, demand)
+        yield from _check_lifetime(link, token, demand)
 
 
-def _of_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> Iterator[Concern]:
+def _check_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> Iterator[Concern]:
     """Yield an obstacle if renewals cannot keep a token alive for the whole run, and through an outage."""
     too_short = f"and the run may last {demand.run_s:.0f} s; create a token with a longer TTL, or a periodic one"
     if not token["renewable"]:
         yield Obstacle(f"the {token['type']} token expires in {token['ttl']} s and cannot be renewed, {too_short}")
         return
     try:
-        renewal = _renewed(link, demand.run_s)
+        renewal = _renew_token(link, demand.run_s)
     except Answered as refusal:
         yield Obstacle(f"the token expires in {token['ttl']} s and was not renewed ({refusal}), {too_short}")
         return
     granted = renewal["auth"]["lease_duration"]
     capped = any("max_ttl" in warning for warning in renewal.get("warnings") or ())
-    if (left := min(granted if capped else demand.run_s, _until_explicit_limit(token))) < demand.run_s:
-        yield Obstacle(f"the token expires in {left:.0f} s because of its max TTL, {too_short}")
-    elif granted < min(needed := 2 * demand.back_within_s, demand.run_s):
+    left_s = min(granted if capped else demand.run_s, _until_explicit_limit(token))
+    needed = 2 * demand.back_within_s  # twice the longest outage that the user accepts
+    if left_s < demand.run_s:
+        yield Obstacle(f"the token expires in {left_s:.0f} s because of its max TTL, {too_short}")
+    elif granted < min(needed, demand.run_s):
         expires = f"the token expires {granted} s after each renewal, and an outage of Vault prevents renewals"
         yield Obstacle(f"{expires}; create one with a period of at least {needed:g} s")
 
@@ -105,29 +107,34 @@ def _of_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> I
 def _until_explicit_limit(token: dict[str, Any]) -> float:
     """Return the seconds until the limit that also ends a periodic token, by Vault's own clock."""
     now = datetime.fromisoformat(token["expire_time"]).timestamp() - token["ttl"]
-    return float(token["creation_time"] + token["explicit_max_ttl"] - now if token["explicit_max_ttl"] else "inf")
+    if not token["explicit_max_ttl"]:
+        return float("inf")
+    return float(token["creation_time"] + token["explicit_max_ttl"] - now)
 
 
 def renew(link: httpx.Client) -> bool:
     """Renew the token if it ends soon, and return whether it may need that again."""
-    token = _looked_up(link)
+    token = _look_up_token(link)
     if token["num_uses"] or not token["renewable"]:
         return False
     if token["ttl"] < KEPT_VALID_S:
-        _renewed(link, KEPT_VALID_S + 60)
+        _renew_token(link, KEPT_VALID_S + 60)
     return True
 
 
-def _looked_up(link: httpx.Client) -> dict[str, Any]:
+def _look_up_token(link: httpx.Client) -> dict[str, Any]:
     return {"renewable": False} | dict(accepted(link.get("/v1/auth/token/lookup-self")).json()["data"])
 
 
-def _renewed(link: httpx.Client, seconds: float) -> dict[str, Any]:
+def _renew_token(link: httpx.Client, seconds: float) -> dict[str, Any]:
     return dict(accepted(link.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
 
 
 def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
-    """List the empty folder for a moment at the clients' pace, because only an operator may read the quotas."""
+    """Yield an obstacle if a rate quota would refuse our clients.
+
+    Only an operator may read the quotas, so we list our empty folder for a moment at the clients' rate.
+    """
     for _ in range(round(TRIAL_S * REQUESTS_A_SECOND)):
         if (answer := link.request("LIST", folder)).status_code == 429:
             remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"

@@ -1,7 +1,11 @@
-"""What the user sees of Vault and OpenBao: the entry in a platform file, how to find them, and advice on errors.
+"""What the user sees of Vault and OpenBao: their section in a platform file, how to find them, and advice on errors.
 
-`VaultEntry` declares the keys of the entry. `SIGNS` lets `chaosblink describe` recognize the servers. `ADVICE` maps
-their errors, and a run's failures, to what the user should change.
+A *platform file* is the YAML that tells us where the user's servers are, and an *entry* is one product's section of it.
+
+- `VaultEntry` declares the entry's keys. Its `account` lists the secrets.
+- `SIGNS` lets `chaosblink describe` recognize the servers among pods and containers. A `Door` is a port to ask, and a
+  `Told` is the server's report.
+- `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
 """
 
 from __future__ import annotations
@@ -30,7 +34,7 @@ from chaosblink.products.vault.api import ADMIN_TOKEN
 
 if TYPE_CHECKING:
     from chaosblink.products.vault import survey
-else:
+else:  # a `Library` is imported at first use, so that httpx does not slow down every command's start
     survey = Library("chaosblink.products.vault.survey")
 
 
@@ -84,15 +88,15 @@ class VaultSigns(Signs):
 
     def injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
         """Return the agent's files that have a template. The others hold a whole secret in Go's notation."""
-        agent, template = "vault.hashicorp.com/", "agent-inject-template-"
+        agent = "vault.hashicorp.com/"
+        template = "agent-inject-template-"
         options = {key.removeprefix(agent): value for key, value in annotations.items() if key.startswith(agent)}
-        usual = options.get("secret-volume-path", "/vault/secrets")
-        return [
-            PurePosixPath(
-                options.get(f"secret-volume-path-{name}", usual), options.get(f"agent-inject-file-{name}", name)
-            )
-            for name in (key.removeprefix(template) for key in options if key.startswith(template))
-        ]
+        usual_folder = options.get("secret-volume-path", "/vault/secrets")
+        files = []
+        for name in (key.removeprefix(template) for key in options if key.startswith(template)):
+            folder = options.get(f"secret-volume-path-{name}", usual_folder)
+            files.append(PurePosixPath(folder, options.get(f"agent-inject-file-{name}", name)))
+        return files
 
 
 SIGNS = VaultSigns(

@@ -1,8 +1,10 @@
-"""Finds all members of a Vault or OpenBao cluster from one address, for `--from URL`.
+"""Finds all members of a Vault or OpenBao cluster from one address, for the commands' option `--from URL`.
 
-The token and the CA come from the variables that the user's own `vault` or `bao` command would read. `prefixes` says
-which: `VAULT_...`, or first `BAO_...`. `clusters`, `members` and `cluster_id` are called by the engine
-(`ProductDiscovery` in discovery/members.py).
+The result is an *entry*, the section for Vault that the user would otherwise write into a platform file. The token and
+the CA come from the user's environment (`CALLERS`), as for their own `vault` or `bao` command. `prefixes` says which
+variables count: `VAULT_...`, or first `BAO_...`. `asked` is the address that the user has given us.
+
+The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py).
 """
 
 from __future__ import annotations
@@ -62,7 +64,7 @@ def _cluster_behind(url: Url, host: str, port: int) -> Cluster:
     asked = Member("", host, port)
     prefixes = _variable_prefixes(url, asked)
     with _client(url, prefixes) as client:
-        return _cluster(client, url, asked, prefixes)
+        return _ask_for_cluster(client, url, asked, prefixes)
 
 
 def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
@@ -73,52 +75,63 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
     if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS)):
         return _VAULT
 
-    def told(trusting: tuple[str, ...]) -> tuple[str, ...]:
+    def ask_product(trusting: tuple[str, ...]) -> tuple[str, ...]:
         with _client(url, trusting) as client:
             health = _get(client, url, asked, trusting, "sys/health")
         return _VAULT if "enterprise" in health or health["version"].startswith(("0.", "1.")) else _OPENBAO
 
     with suppress(httpx.ConnectError, PlatformError):  # only Vault's CA may fit
-        return told(_OPENBAO)
-    return told(_VAULT)
+        return ask_product(_OPENBAO)
+    return ask_product(_VAULT)
 
 
 def _client(url: Url, prefixes: tuple[str, ...]) -> httpx.Client:
     if url.scheme == "https" and not _setting(prefixes, "CACERT"):
-        for name in (_variable(prefixes, each) for each in ("CACERT_BYTES", "CAPATH") if _setting(prefixes, each)):
-            raise PlatformError(f"{name} is not supported; name a file with the CAs in {prefixes[0]}_CACERT")
+        for unsupported in ("CACERT_BYTES", "CAPATH"):
+            if _setting(prefixes, unsupported):
+                name = _variable(prefixes, unsupported)
+                raise PlatformError(f"{name} is not supported; name a file with the CAs in {prefixes[0]}_CACERT")
     return web_client(url.scheme, _setting(prefixes, "CACERT"))
 
 
 def _get(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...], path: str, token: str = "") -> Any:
-    headers, name = {"X-Vault-Token": token} if token else {}, _setting(prefixes, "TLS_SERVER_NAME") or asked.host
+    headers = {"X-Vault-Token": token} if token else {}
+    name = _setting(prefixes, "TLS_SERVER_NAME") or asked.host
     page = client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name})
     if token and page.is_redirect:
         raise ConnectionError("it cannot pass a request on to its leader")
     return page.json()
 
 
-def _cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...]) -> Cluster:
+def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...]) -> Cluster:
     """Ask a server for its cluster, and return that as a platform file's entry."""
-    get, name = partial(_get, client, url, asked, prefixes), _setting(prefixes, "TLS_SERVER_NAME")
-    if (seal := get("sys/seal-status"))["sealed"]:  # no token is sent before this shows that it is Vault
+    get = partial(_get, client, url, asked, prefixes)
+    name = _setting(prefixes, "TLS_SERVER_NAME")
+    seal = get("sys/seal-status")  # no token is sent before this shows that the server is Vault
+    if seal["sealed"]:
         raise ConnectionError("it is sealed")
-    (source, token), leader = _token(prefixes), get("sys/leader")
+    source, token = _token(prefixes)
+    leader = get("sys/leader")
     found = [asked]
     if leader.get("ha_enabled"):
         status = get(HA_STATUS, token)
-        leader = leader if leader.get("leader_address") else _unredacted(status)
+        leader = leader if leader.get("leader_address") else _leader_from_ha_status(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
-        found = _members(leader, get(RAFT, token) if seal.get("storage_type") == "raft" else {}, status)
+        raft = get(RAFT, token) if seal.get("storage_type") == "raft" else {}
+        found = _members(leader, raft, status)
         is_here = runs_here(_PROGRAM, asked) or _is_local_proxy(client, url, found, seal, name or asked.host)
+        # A single server may announce an address that we cannot reach, such as its loopback. It is the one we asked.
         is_alone = len(found) == 1 and not seen_from_here(found[0].host, asked.host, is_here)
         found = [asked._replace(name=found[0].name)] if is_alone else located(found, asked, is_here)
-    service = _service(client, url, found, bool(name))
+    service = _clients_addresses(client, url, found, bool(name))
     entry: dict[str, Any] = {**machines(found), "service": service, "account": {"token": source}}
     if url.scheme == "https":
-        entry |= {TLS: True} | ({"host": name} if name else {})
-        entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting(prefixes, "CACERT")) else {}
+        entry[TLS] = True
+        if name:
+            entry["host"] = name
+        if ca_file := _setting(prefixes, "CACERT"):
+            entry["account"][CA] = f"file:{Path(ca_file).absolute()}"
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
 
 
@@ -133,7 +146,7 @@ def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: d
     return False
 
 
-def _unredacted(status: dict[str, Any]) -> dict[str, Any]:
+def _leader_from_ha_status(status: dict[str, Any]) -> dict[str, Any]:
     """Return the leader's addresses from its list, because `redact_addresses` hides them everywhere else."""
     for node in status.get("data", status).get("nodes") or ():
         if node["active_node"]:
@@ -151,29 +164,35 @@ def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any
     leader's.
     """
     nodes = status.get("data", status).get("nodes") or []
-    live = {
+    live = {  # each live member's address for clients, by its cluster address
         _host_and_port(each["cluster_address"]): _host_and_port(each["api_address"])
         for each in nodes
         if each["api_address"]
     }
-    if "data" not in raft:
-        if not live:
-            grant = f'`path "{RAFT if raft else HA_STATUS}" {{ capabilities = ["read"] }}`'
-            raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
-        raft = {"data": {"config": {"servers": [{"node_id": "", "address": authority(*each)} for each in live]}}}
+    if "data" in raft:
+        members = raft["data"]["config"]["servers"]
+    elif live:
+        members = [{"node_id": "", "address": authority(*address)} for address in live]
+    else:
+        grant = f'`path "{RAFT if raft else HA_STATUS}" {{ capabilities = ["read"] }}`'
+        raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
     port_offset = _host_and_port(leader["leader_address"])[1] - _host_and_port(leader["leader_cluster_address"])[1]
-    if len(set(live.values())) < len(live):  # they all announce their load balancer
-        live, port_offset = {}, -1
-    places = [(each["node_id"], *_host_and_port(each["address"])) for each in raft["data"]["config"]["servers"]]
+    announce_a_load_balancer = len(set(live.values())) < len(live)
+    if announce_a_load_balancer:
+        live = {}
+        port_offset = -1  # by default, the port for clients is one below the cluster port
+    places = [(each["node_id"], *_host_and_port(each["address"])) for each in members]
     return [Member(name, *live.get((host, port), (host, port + port_offset))) for name, host, port in places]
 
 
-def _service(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
+def _clients_addresses(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
     """Return a load balancer's address if the servers' certificates have its name; otherwise every server's own."""
-    every, (host, port) = [authority(member.host, member.port) for member in found], url.hosts[0]
+    every = [authority(member.host, member.port) for member in found]
+    host, port = url.hosts[0]
     if is_a_member(host, port, found):
         return every
-    for server in every if url.scheme == "https" and not has_name else ():
+    must_try_the_name = url.scheme == "https" and not has_name
+    for server in every if must_try_the_name else ():
         try:
             client.get(f"https://{server}/v1/sys/seal-status", extensions={"sni_hostname": host})
             break
@@ -187,7 +206,8 @@ def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
     """Return the token's source, and the token."""
     source = f"env:{_variable(prefixes, 'TOKEN')}" if _setting(prefixes, "TOKEN") else "file:~/.vault-token"
     with suppress(ValueError):
-        if (token := "".join(value_of(source, "").split())).isascii() and token.isprintable():
+        token = "".join(value_of(source, "").split())
+        if token.isascii() and token.isprintable():
             return source, token
     raise PlatformError(f"Vault lists its members only for a token; export {prefixes[0]}_TOKEN, or run `vault login`")
 

@@ -68,8 +68,11 @@ class Health:
 def read_health(vault: Vault, server: Instance) -> Health:
     """Return a server's health. Its status code tells the role, so any is accepted."""
     began = time.time()
-    page = json.loads(vault.ask(server, replace(vault.asks(vault.known), path="/v1/sys/health")).body)
-    return Health(page, page["server_time_utc"] - time.time(), page["server_time_utc"] + 1 - began)
+    request = replace(vault.asks(vault.known), path="/v1/sys/health")  # the usual request, with its TLS settings
+    page = json.loads(vault.ask(server, request).body)
+    # The server has read its clock at some time during the request, and cut off the fraction of a second.
+    server_time = page["server_time_utc"]
+    return Health(page, least_ahead_s=server_time - time.time(), most_ahead_s=server_time + 1 - began)
 
 
 @dataclass(frozen=True)
@@ -80,7 +83,7 @@ class OptionalPath:
 
     def __call__(self, vault: Vault, server: Instance) -> Any:
         try:
-            return _with_token(vault, server, self.path, '"read"')
+            return _read_with_token(vault, server, self.path, '"read"')
         except NotChecked:
             return None
         except ValueError as error:
@@ -91,26 +94,35 @@ class OptionalPath:
 
 def members(vault: Vault, leader: Instance) -> list[RaftMember]:
     """Return Raft's members except the leader."""
-    configured, read_health, followers = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
+    configured = _read_with_token(vault, leader, RAFT, '"read"')["config"]["servers"]
+    health_by_id = {}
     with suppress(NotChecked, ValueError):  # autopilot may be turned off
-        read_health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
+        health_by_id = _read_with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
     others = [server for server in vault.instances() if server != leader]
-    for each in (each for each in configured if not each["leader"]):
-        listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *client_address(each))
-        status = read_health.get(each["node_id"], {})
-        is_lost = bool(status) and not status["healthy"] and not _RECENT.fullmatch(status["last_contact"])
-        name = listed.name if listed and listed != leader else ""
-        is_renamed = is_lost and each["address"] in _heard(vault, leader)
+    followers = []
+    for member in configured:
+        if member["leader"]:
+            continue
+        listed = instance_at(others, member["node_id"]) or instance_at(vault.instances(), *client_address(member))
+        health = health_by_id.get(member["node_id"], {})
+        is_lost = bool(health) and not health["healthy"] and not _RECENT.fullmatch(health["last_contact"])
         followers.append(
-            RaftMember(each["node_id"], name, each["voter"], status.get("healthy", False), is_lost, is_renamed)
+            RaftMember(
+                id=member["node_id"],
+                name=listed.name if listed and listed != leader else "",
+                votes=member["voter"],
+                is_healthy=health.get("healthy", False),
+                is_lost=is_lost,
+                has_another_id=is_lost and member["address"] in _addresses_with_heartbeat(vault, leader),
+            )
         )
     return followers
 
 
-def _heard(vault: Vault, leader: Instance) -> set[str]:
+def _addresses_with_heartbeat(vault: Vault, leader: Instance) -> set[str]:
     """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
     with suppress(NotChecked, ValueError, KeyError):
-        nodes = _with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
+        nodes = _read_with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
         since = vault.request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
         fresh = (
             node
@@ -139,7 +151,7 @@ def reaches(index: int, vault: Vault, standby: Instance) -> bool:
 
 
 def audit_devices(vault: Vault, leader: Instance) -> Any:
-    return _with_token(vault, leader, "sys/audit", '"read", "sudo"')
+    return _read_with_token(vault, leader, "sys/audit", '"read", "sudo"')
 
 
 def behind_service(vault: Vault, entrance: Instance) -> Any:
@@ -155,10 +167,10 @@ def certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | 
     return certificate_rule.presented(server, vault.service.ca_file, host) if host else None
 
 
-def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
+def _read_with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
     """Return the data at a path; NotChecked names the `capabilities` that the token lacks."""
-    has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
-    token = vault.admin_token(leader) if has_own else vault.service.value("token")
+    has_administrator = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
+    token = vault.admin_token(leader) if has_administrator else vault.service.value("token")
     try:
         return vault.request(leader, path, token)["data"]
     except ValueError as error:

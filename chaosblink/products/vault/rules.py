@@ -4,7 +4,8 @@ A rule only reads. It yields a text or a `Finding` for something wrong, and a `R
 work. `servers.each(reader)` calls a reader for every server, and returns the results by name.
 
 The user's platform file lists servers by name, and Raft lists members by id. A `RaftMember` has a `name` only if we
-could match the two.
+could match the two. `servers.unlisted` counts servers that the file leaves out, and `servers.gaps` has the errors of
+those that could not be read. The *service* is the address that applications use.
 """
 
 from __future__ import annotations
@@ -53,11 +54,14 @@ _KILL = "vault-leader-kill"
 )
 def quorum(servers: Servers) -> Found:
     standbys = [server for server in servers.followers if not servers.answers[server].trouble]
-    leader, seals = servers.leader, servers.each(read_seal, standbys)
+    leader = servers.leader
+    seals = servers.each(read_seal, standbys)
     if not servers.followers and not servers.unlisted:
         yield f"{leader.name} has no working standby"
         return
-    if (storage := (own := servers.read(read_seal, leader)).get("storage_type")) != "raft":
+    own = servers.read(read_seal, leader)
+    storage = own.get("storage_type")
+    if storage != "raft":
         why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
         raise NotChecked(why, "try a real fault on a test installation")
     standbys = [server for server in standbys if seals.get(server.name, {}).get("cluster_id") == own.get("cluster_id")]
@@ -67,9 +71,10 @@ def quorum(servers: Servers) -> Found:
         if len(servers.followers) + servers.unlisted == 1:  # this needs no token
             yield "one standby alone is no quorum"
         raise
-    current = servers.each(partial(readings.reaches, servers.read(readings.applied, leader)), standbys)
+    leaders_index = servers.read(readings.applied, leader)
+    has_log = servers.each(partial(readings.reaches, leaders_index), standbys)
     if not servers.gaps:
-        yield from _election(servers, members, {name for name, has_log in current.items() if has_log})
+        yield from _election(servers, members, working={name for name in has_log if has_log[name]})
 
 
 def _election(servers: Servers, members: list[RaftMember], working: set[str]) -> Found:
@@ -100,25 +105,27 @@ def _election(servers: Servers, members: list[RaftMember], working: set[str]) ->
     else:
         why = f"the leader's failure would leave {surviving} of {len(voters) + 1} voters, which is no quorum"
         idle = ", ".join(member.name or member.id for member in members if not member.votes)
-        yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, surviving))
+        yield Finding(why + (idle and f" (without a vote: {idle})"), _fix_for_dead_voters(servers, voters, surviving))
 
 
 def _survivors(members: list[RaftMember], working: set[str], listed: set[str]) -> tuple[set[str], int]:
     """Return the names of the voters that may be elected, and how many of them are sure to work.
 
-    A member without a name may be one of the listed servers that no member was matched to. So a healthy one counts only
-    as far as those servers work.
+    A member without a name may be one of the listed servers that no member was matched to. If such a server does not
+    work, it may be any of the nameless members, so we count one member less.
     """
     electable = {member.name for member in members if member.votes and member.name in working and not member.is_lost}
-    unnamed, unmatched = [member for member in members if not member.name], listed - {member.name for member in members}
+    unnamed = [member for member in members if not member.name]
+    unmatched = listed - {member.name for member in members}
     if len(unnamed) == len(unmatched) and all(member.votes and not member.is_lost for member in unnamed):
         electable |= unmatched & working  # whichever members they are, they vote
         return electable, len(electable)
     healthy = {member.id for member in unnamed if member.votes and member.is_healthy}
-    return electable | healthy, len(electable) + max(0, min(len(healthy), len(unnamed) - len(unmatched - working)))
+    may_work = len(unnamed) - len(unmatched - working)
+    return electable | healthy, len(electable) + max(0, min(len(healthy), may_work))
 
 
-def _to_remove(servers: Servers, voters: list[RaftMember], left: int) -> str:
+def _fix_for_dead_voters(servers: Servers, voters: list[RaftMember], left: int) -> str:
     """Return how to remove dead voters: only those that neither the file nor the leader knows, and if three stay."""
     gone = [member.id for member in voters if member.is_lost and not member.name and not member.has_another_id]
     if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
@@ -132,15 +139,19 @@ def _to_remove(servers: Servers, voters: list[RaftMember], left: int) -> str:
 def _command(servers: Servers, verb: str, *arguments: str) -> str:
     """Return a command that reaches this cluster's leader, whatever the caller's variables name.
 
-    An agent's address would override `-address`. A pod is reached here only through a port that we forward.
+    The command clears an agent's address, which would override `-address`. For a pod, it must run inside that pod,
+    because our own address for it is only a forwarded port.
     """
-    vault, leader, where = servers.component, servers.leader, ""
+    vault = servers.component
+    leader = servers.leader
     program = "bao" if servers.read(readings.read_health, leader).is_openbao else "vault"
-    host, place = vault.asks(vault.known).host, authority(leader.address, leader.port)
-    if "selector" in servers.entry:
-        place, where = authority("127.0.0.1", leader.own_port or vault.port), f" in the pod {leader.name}"
-    options = [f"-address={'https' if host else 'http'}://{place}"]
-    options += [f"-tls-server-name={host}"] if host and (where or host != leader.address) else []
+    tls_name = vault.asks(vault.known).host  # empty without TLS
+    in_pod = "selector" in servers.entry
+    place = authority("127.0.0.1", leader.own_port or vault.port) if in_pod else authority(leader.address, leader.port)
+    options = [f"-address={'https' if tls_name else 'http'}://{place}"]
+    if tls_name and (in_pod or tls_name != leader.address):
+        options.append(f"-tls-server-name={tls_name}")
+    where = f" in the pod {leader.name}" if in_pod else ""
     return f"`{program.upper()}_AGENT_ADDR= {program} {verb} {shlex.join([*options, *arguments])}`{where}"
 
 
@@ -157,7 +168,7 @@ def auto_unseal(servers: Servers) -> Found:
     kinds = set(map(seal_type, servers.each(read_seal).values()))
     for kind in sorted(kinds - {"shamir", "static"}):
         yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({kind})")
-    if "shamir" in kinds and AFTER_START not in servers.entry:
+    if "shamir" in kinds and AFTER_START not in servers.entry:  # that key names a command that can unseal it
         yield "the seal is shamir"
 
 
@@ -173,7 +184,8 @@ def auto_unseal(servers: Servers) -> Found:
 def service(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
-    leader, entrances = servers.leader, servers.component.service.entrances
+    leader = servers.leader
+    entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
     own = {(server.address, server.port) for server in servers.answers}
     proxies = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
     if is_tied_to(leader, entrances):
@@ -203,10 +215,10 @@ def audit(servers: Servers) -> Found:
         yield Assumed(f"the standbys can open the audit device {' or '.join(devices)}")
     if len(devices) == 1:
         [only] = devices
-        yield Finding(f"{only} is the only audit device", servers.if_healthy(_to_add_a_device(servers, only)))
+        yield Finding(f"{only} is the only audit device", servers.if_healthy(_fix_for_single_device(servers, only)))
 
 
-def _to_add_a_device(servers: Servers, only: str) -> str:
+def _fix_for_single_device(servers: Servers, only: str) -> str:
     """Return the steps for this product. OpenBao refuses the command since 2.4, unless its configuration allows it."""
     health = servers.read(readings.read_health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"

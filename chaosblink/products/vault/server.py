@@ -1,7 +1,11 @@
-"""Vault and OpenBao as a component: how the engine asks for their roles, their health and their timeouts.
+"""How the engine asks Vault and OpenBao for their roles, their health and their timeouts.
 
-`Vault` implements `Server`, whose docstrings explain each method. Asking for the leader needs no token. With an
-administrator's token or an AppRole, the check of redundancy also asks Raft's autopilot.
+`Vault` implements the engine's interface `Server`. One object stands for the whole cluster, and an `Instance` is one
+server. A run sends each the request from `asks` many times a second, and `read` turns the reply into an `Answer`.
+`self.service` and `Known` have the addresses and secrets from the user's platform file.
+
+Asking for the leader needs no token. With an administrator's token or an AppRole, the check of redundancy also asks
+Raft's autopilot.
 """
 
 from __future__ import annotations
@@ -39,8 +43,9 @@ class Vault(Server):
     question = Http("/v1/sys/leader", HOST)
     leading = "leader"
     working = ("leader", "standby")
-    intervals: ClassVar = {"persistent": 50, "fresh": 100}  # a write is one Raft entry, flushed by two servers
-    stages: ClassVar = {
+    intervals: ClassVar = {"persistent": 50, "fresh": 100}  # each write is flushed by two servers
+    """Milliseconds between the writes of a client that keeps its connection, and of one that reconnects each time."""
+    stages: ClassVar = {  # the log lines that mark the stages of a failover
         DETECTED: ("heartbeat timeout reached",),
         PROMOTING: ("entering leader state",),
         FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
@@ -74,7 +79,7 @@ class Vault(Server):
         status = json.loads(reply.body)
         named = urlsplit(status.get("leader_address") or "")
         leader = named.hostname or ""
-        sees = known.name_of(cls.name, leader, named.port or 0) if leader else ""
+        sees = known.name_of(cls.name, leader, named.port or 0) if leader else ""  # that server's name
         if status.get("is_self"):
             return Answer("leader", {cls.name: sees})
         return Answer("standby", {cls.name: sees}, attached=bool(leader))
@@ -93,19 +98,23 @@ class Vault(Server):
         answer = super().answer(instance)
         if answer.role == "standby" and not answer.attached:
             with suppress(Exception):  # the HTTP client raises its own types
+                # Without a token, only the leader answers 403. So that status proves that the request has reached one.
                 if self.ask(instance, replace(self.asks(self.known), path=_FOR_THE_LEADER)).status == 403:
                     return replace(answer, attached=True, trouble="")
         return answer
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
-        """With an administrator, every server must be a voter that Raft's autopilot calls healthy."""
+        """Return what is wrong with the standbys; `led` maps the leader to them.
+
+        With an administrator, every server must be a voter that Raft's autopilot calls healthy.
+        """
         if not self.service.has(ADMIN_TOKEN) and not self.service.has("role_id"):
             return super().replication(led)
         [leader] = led
         try:
             state = self.request(leader, AUTOPILOT, self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
-            self._token = ""
+            self._token = ""  # it may have expired, so log in again next time
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
         ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
@@ -154,7 +163,13 @@ def raft_wait(timeout_ms: float) -> Wait:
     """Return the wait for a silent leader: up to three heartbeat timeouts, at random, and a second election."""
     says = f"Raft waits {timeout_ms / 1000:g} to {3 * timeout_ms / 1000:g} s for its leader"
     return Wait(
-        LEADER, 0.9 * timeout_ms, 3 * timeout_ms, says, ("performance_multiplier",), 2 * timeout_ms, only_if_sudden=True
+        LEADER,
+        least_ms=0.9 * timeout_ms,
+        most_ms=3 * timeout_ms,
+        says=says,
+        settings=("performance_multiplier",),
+        work_ms=2 * timeout_ms,
+        only_if_sudden=True,
     )
 
 

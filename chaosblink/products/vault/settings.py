@@ -35,7 +35,8 @@ _KNOWN = re.compile("|".join((_JUDGED, *_HARMLESS)))
 ALIKE = ("listeners", "audits", "cluster_cipher_suites", "storage.raft.max_entry_size", "disable_sealwrap")
 """These are harmless if every server has the same value, because the present leader then proves them."""
 _OWN_TO_A_LISTENER = re.compile(r"(cluster_)?address|.*_file|telemetry")
-_MULTIPLIER, _MOST_MULTIPLIER = "storage.raft.performance_multiplier", 10
+_MULTIPLIER = "storage.raft.performance_multiplier"
+_MOST_MULTIPLIER = 10
 """The largest value that the manual allows. An election then takes up to 30 s."""
 _EFFECTS = {
     "plugin_directory": "a new leader needs the same plug-ins in it",
@@ -60,7 +61,10 @@ _AUTOPILOT = re.compile(
 
 
 def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Return nested settings under names such as `storage.raft.path`, without what is each listener's own."""
+    """Return nested settings under names such as `storage.raft.path`.
+
+    Listeners lose their addresses and files, which differ between servers, so that the rest can be compared.
+    """
     flattened: dict[str, Any] = {}
     for name, value in settings.items():
         if isinstance(value, dict):
@@ -83,9 +87,11 @@ def in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
         for name in _names_that_are_set(settings)
         if name not in (*ALIKE, _MULTIPLIER) and not _KNOWN.fullmatch(name)
     ]
-    names += [_MULTIPLIER] if int(settings.get(_MULTIPLIER) or 0) > _MOST_MULTIPLIER else []
+    if int(settings.get(_MULTIPLIER) or 0) > _MOST_MULTIPLIER:
+        names.append(_MULTIPLIER)
     doubtful = {name: _EFFECTS.get(name, "") for name in names}
-    if len(seals := settings.get("seals") or ()) > 1 or any(each["disabled"] for each in seals):
+    seals = settings.get("seals") or ()
+    if len(seals) > 1 or any(each["disabled"] for each in seals):
         doubtful["seals"] = "there are several, or one is disabled, as during a migration"
     return doubtful
 
@@ -106,7 +112,7 @@ def in_status(status: Mapping[str, Any]) -> dict[str, str]:
 def in_autopilot(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return autopilot's doubtful settings. Removing a server that has been dead for an hour is harmless."""
     names = {name for name in _names_that_are_set(settings) if not _AUTOPILOT.fullmatch(name)}
-    if "h" in settings.get("dead_server_last_contact_threshold", ""):
+    if "h" in settings.get("dead_server_last_contact_threshold", ""):  # a Go duration with hours, as in 24h0m0s
         names.discard("cleanup_dead_servers")
     return {name: _EFFECTS.get(name, "") for name in sorted(names)}
 

@@ -1,8 +1,10 @@
-"""Vault as a store: the part that lets a run prove that no acknowledged write was lost.
+"""Lets a run prove that Vault has lost no acknowledged write. It implements the engine's interface `Store`.
 
 During a fault, our writers create KV secrets whose names are unique ids. Afterwards, the engine takes the leader's
-`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones. The base class
-`Store` explains the other methods. If the user lists several hosts for the clients, `route.ways()` has a route to each.
+`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones.
+
+The *service* is the address that applications use. `_route` has that address and our token or AppRole. If the user
+lists several hosts for the clients, `_route.ways()` has a route to each.
 """
 
 from __future__ import annotations
@@ -85,14 +87,14 @@ class Vault(Store):
         return str(answer.json()["auth"]["client_token"])
 
     def wait(self, follower: Instance, position: set[str]) -> None:
-        """Wait until it has these ids or time is up; its contents then count.
+        """Wait until a standby has these ids. If it never does, the comparison that follows reports them.
 
-        One that cannot be read must have applied the leader's log; Timeout if it never does.
+        A standby that serves no reads must have applied the leader's log instead; Timeout if it never does.
         """
         within = self.spec.final_read_deadline_s
         with contextlib.suppress(httpx.HTTPError, ValueError), self._connect(follower) as link:
             seal = link.get("/v1/sys/seal-status").json()
-            if seal.get("sealed") and seal.get("type") == "shamir":
+            if seal.get("sealed") and seal.get("type") == "shamir":  # it will not unseal itself, so waiting is useless
                 raise PlatformError("it is sealed")
         if not self.standby_reads:
             until(lambda: self._applied(follower) >= self._index, within, f"Raft index {self._index}", 0.2)
@@ -122,6 +124,7 @@ class Vault(Store):
         return link
 
     def unlisted_leader(self) -> Instance | None:
+        """Return the service as a server if it now leads to a leader that the user's platform file does not list."""
         for host_route in self._route.ways():
             with contextlib.suppress(httpx.HTTPError):
                 return self._unlisted_behind(Instance("", self.name, 0, host_route.address, host_route.port, ""))
@@ -130,18 +133,18 @@ class Vault(Store):
     def _unlisted_behind(self, service: Instance) -> Instance | None:
         """Return the leader behind the clients' address if it is none of the listed servers, and stays the same."""
         self._token = self._log_in(service)
-        with self._as_client(service) as link:
+        with self._connect_with_token(service) as link:
             if link.request("LIST", self._folder, timeout=PATIENCE_S).status_code == 403:
                 raise LockedOut("Vault no longer accepts our token; keep the current one in a `file:`, or use another")
-        address = self._leader_of(service)["leader_address"]
+        address = self._leader_status(service)["leader_address"]
         for listed in self.servers:
             with contextlib.suppress(httpx.HTTPError):
-                if (status := self._leader_of(listed))["is_self"] and status["leader_address"] == address:
+                if (status := self._leader_status(listed))["is_self"] and status["leader_address"] == address:
                     return None
-        stays = address and self._leader_of(service)["leader_address"] == address
+        stays = address and self._leader_status(service)["leader_address"] == address
         return replace(service, name=httpx.URL(address).netloc.decode()) if stays else None
 
-    def _leader_of(self, instance: Instance) -> dict[str, Any]:
+    def _leader_status(self, instance: Instance) -> dict[str, Any]:
         with self._connect(instance) as link:
             status = link.get("/v1/sys/leader", timeout=PATIENCE_S).raise_for_status().json()
         return {"is_self": False, "leader_address": "", **status}
@@ -151,13 +154,14 @@ class Vault(Store):
             return str(link.get("/v1/sys/seal-status").json()["version"])
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+        """Yield what speaks against a run with this token and this engine."""
         self._token = self._log_in(leader)
-        with self._as_client(leader) as link:
+        with self._connect_with_token(leader) as link:
             found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._route.mount)]
             yield from found
             if any(isinstance(concern, Obstacle) for concern in found):
                 return
-            try:  # nothing is written that cannot be removed
+            try:  # test the rights to list and delete first, so that we never write what we cannot remove
                 self.ids(leader)
                 accepted(link.delete(f"{self._folder}/none"))
             except Answered as refusal:
@@ -166,7 +170,7 @@ class Vault(Store):
             yield from vault_check.of_quotas(link, self._folder)
 
     def renew_credentials(self) -> bool:
-        """Renew the user's token through the Service."""
+        """Renew the user's token through the service, and return whether it is worth trying again later."""
         route = self._route
         if not route.token_file:
             return False
@@ -178,30 +182,32 @@ class Vault(Store):
         try:
             return self._renew(last)
         except Answered as refusal:
-            return refusal.status != 403
+            return refusal.status != 403  # a token that may not renew itself will not be allowed to later
 
     def _renew(self, host_route: VaultRoute) -> bool:
-        with self._as_client(replace(self.servers[0], address=host_route.address, port=host_route.port)) as link:
+        with self._connect_with_token(
+            replace(self.servers[0], address=host_route.address, port=host_route.port)
+        ) as link:
             link.timeout = httpx.Timeout(PATIENCE_S)
             return vault_check.renew(link)
 
     def check(self, leader: Instance) -> None:
         """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
         self.position(leader)
-        self._delete(leader, ["none"])
-        for number, host_route in enumerate(
-            self._route.ways()
-        ):  # a standby may still see the last secret, and refuse it
-            self._check(leader, host_route, f"check-{number}")
+        self._delete(leader, ["none"])  # only tests the right
+        for number, host_route in enumerate(self._route.ways()):
+            # Each needs a new name, because a standby may still see the last secret and refuse to create it.
+            self._check_one_address(leader, host_route, f"check-{number}")
 
-    def _check(self, leader: Instance, route: VaultRoute, name: str) -> None:
+    def _check_one_address(self, leader: Instance, route: VaultRoute, name: str) -> None:
         """Write a secret through one of the clients' addresses, find it on the leader, and remove it."""
-        with self._as_client(replace(leader, address=route.address, port=route.port)) as link:
-            path = f"{route.mount}/{{}}/{folder(self.run)}/{name}"
-            if not (answer := link.post(f"/v1/{path.format('data')}", content=FIRST_VERSION)).is_success:
+        with self._connect_with_token(replace(leader, address=route.address, port=route.port)) as link:
+            path = f"{folder(self.run)}/{name}"
+            answer = link.post(f"/v1/{route.mount}/data/{path}", content=FIRST_VERSION)
+            if not answer.is_success:
                 raise PlatformError(vault_check.advised(Answered(answer)))
             if not self.ids(leader):
-                link.delete(f"/v1/{path.format('metadata')}")
+                link.delete(f"/v1/{route.mount}/metadata/{path}")
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
         self.clean(leader)
 
@@ -220,10 +226,10 @@ class Vault(Store):
             raise PlatformError(f"{len(left)} secrets are left")
 
     def _delete(self, leader: Instance, ids: list[str]) -> None:
-        with self._as_client(leader) as link, ThreadPoolExecutor(8) as pool:
+        with self._connect_with_token(leader) as link, ThreadPoolExecutor(8) as pool:
             list(pool.map(lambda name: accepted(_within_quota(link, "DELETE", f"{self._folder}/{name}")), ids))
 
-    def _as_client(self, instance: Instance) -> httpx.Client:
+    def _connect_with_token(self, instance: Instance) -> httpx.Client:
         link = self._connect(instance)
         link.headers["X-Vault-Token"] = self._token
         return link
@@ -235,6 +241,6 @@ def _within_quota(link: httpx.Client, verb: str, path: str, headers: dict[str, s
         retry=tenacity.retry_if_result(lambda answer: answer.status_code == 429),
         wait=tenacity.wait_random(0.5, 1.5),
         stop=tenacity.stop_after_delay(THROTTLED_S),
-        retry_error_callback=lambda state: state.outcome and state.outcome.result(),
+        retry_error_callback=lambda state: state.outcome and state.outcome.result(),  # then return the last 429
     )
     return retrying(link.request, verb, path, headers=headers)

@@ -28,7 +28,8 @@ UNSEAL = "after_start: ./unseal.sh http://{address}  # a killed server stays sea
 def ask(door: Door) -> Told | None:
     """Return what a server tells everybody. No secret is sent, so its certificate need not be trusted."""
     unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
+    unverified.check_hostname = False
+    unverified.verify_mode = ssl.CERT_NONE
     for scheme in ("http", "https"):
         url = f"{scheme}://{authority(door.address, door.port)}/v1/sys"
         try:
@@ -37,7 +38,7 @@ def ask(door: Door) -> Told | None:
         except (httpx.HTTPError, LookupError, TypeError, ValueError):
             continue
         if scheme == "http":
-            return replace(report, settings={})
+            return replace(report, settings={})  # without TLS, no certificate's name is needed
         return replace(report, lacks={"ca.crt": "it uses TLS"})
     return None
 
@@ -74,9 +75,8 @@ def members(servers: RunningServers) -> Members:
     instances = servers.instances()
     seals = {server: _read(servers, server, "sys/seal-status") for server in instances}
     leader = next(server for server in instances if servers.role(server) == servers.leading)
-    if strangers := [
-        server.name for server in instances if seals[server].get("cluster_id") != seals[leader].get("cluster_id")
-    ]:
+    cluster_id = seals[leader].get("cluster_id")
+    if strangers := [server.name for server in instances if seals[server].get("cluster_id") != cluster_id]:
         return Members(problems=[f"{', '.join(strangers)} and {leader.name} are in different clusters; name only one"])
     if seals[leader].get("storage_type") != "raft":
         return Members()
@@ -85,9 +85,11 @@ def members(servers: RunningServers) -> Members:
         return Members(unknown=f"allow the token to read {RAFT}")
     known = raft["data"]["config"]["servers"]
     voters = [each for each in known if each["voter"]]
-    idle = [name for each in known if not each["voter"] and (name := _listed_as(each, instances))]
-    if idle or len(voters) < len(instances):
-        count = f"only {len(voters)} of {len(known)} servers vote" + (f", not {', '.join(idle)}" if idle else "")
+    non_voters = [name for each in known if not each["voter"] and (name := _listed_as(each, instances))]
+    if non_voters or len(voters) < len(instances):
+        count = f"only {len(voters)} of {len(known)} servers vote"
+        if non_voters:
+            count += f", not {', '.join(non_voters)}"
         remedy = "a non-voter never takes over, so promote it once it is healthy, or leave it out of the file"
         return Members(problems=[f"{count}; {remedy}"])
     unnamed = [each["node_id"] for each in voters if not _listed_as(each, instances)]
@@ -102,7 +104,7 @@ def _listed_as(member: dict[str, Any], instances: list[Instance]) -> str:
 
 
 def _read(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
-    usual = servers.asks(servers.known)
+    usual = servers.asks(servers.known)  # the request for the role, which has the right TLS settings
     assert isinstance(usual, Http)
     headers = (("x-vault-token", token),) if token else ()
     return dict(json.loads(servers.ask(instance, replace(usual, path=f"/v1/{path}", headers=headers)).body))

@@ -33,12 +33,12 @@ _MOST_SKEW_S = 10
 def understood(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
-    leader, working = (
-        servers.leader,
-        [server_name for server_name, answer in servers.answers.items() if not answer.trouble],
-    )
-    seals, health = servers.each(readings.read_seal, working), servers.each(readings.read_health, working)
-    for server_name, page in (*seals.items(), *((server_name, page.page) for server_name, page in health.items())):
+    leader = servers.leader
+    working = [server for server, answer in servers.answers.items() if not answer.trouble]
+    seals = servers.each(readings.read_seal, working)
+    health = servers.each(readings.read_health, working)
+    health_pages = {server_name: reading.page for server_name, reading in health.items()}
+    for server_name, page in (*seals.items(), *health_pages.items()):
         yield from (NotUnderstood(name, server_name, why) for name, why in vault_settings.in_status(page).items())
     yield from _differing("version", [page["version"] for page in seals.values()])
     yield from _differing("seal", [seal_type(page) for page in seals.values()])
@@ -53,12 +53,15 @@ def understood(servers: Servers) -> Found:
     autopilot = vault_settings.in_autopilot(pages[_AUTOPILOTS_SETTINGS] or {})
     yield from (NotUnderstood(name, why=why) for name, why in autopilot.items())
     if pages[RAFT] and pages[HA_STATUS]:
-        yield from _moved(pages[RAFT]["config"]["servers"], pages[HA_STATUS]["nodes"])
+        yield from _moved_members(pages[RAFT]["config"]["servers"], pages[HA_STATUS]["nodes"])
     if pages[CONFIGURATION]:
-        read = replace(servers, gaps=[]).each(OptionalPath(CONFIGURATION), working)
-        if silent := [server_name.name for server_name in working if not read.get(server_name.name)]:
+        tolerant = replace(servers, gaps=[])  # a standby's refusal must not keep this rule from passing
+        read = tolerant.each(OptionalPath(CONFIGURATION), working)
+        if silent := [server.name for server in working if not read.get(server.name)]:
             yield Unexamined(f"the configuration of {', '.join(silent)}, which only a leader shows")
-        yield from _configured({server_name: vault_settings.flat(page) for server_name, page in read.items() if page})
+        yield from _unusual_settings(
+            {server_name: vault_settings.flat(page) for server_name, page in read.items() if page}
+        )
 
 
 def _least_skew_s(servers: list[readings.Health]) -> float:
@@ -66,7 +69,7 @@ def _least_skew_s(servers: list[readings.Health]) -> float:
     return max(server.least_ahead_s for server in servers) - min(server.most_ahead_s for server in servers)
 
 
-def _configured(settings: dict[str, dict[str, Any]]) -> Found:
+def _unusual_settings(settings: dict[str, dict[str, Any]]) -> Found:
     """Yield the unusual settings of each server, and those that must be alike but are not."""
     for server_name, values in settings.items():
         yield from (
@@ -81,7 +84,7 @@ def _differing(name: str, values: list[Any]) -> Found:
         yield NotUnderstood(name, why="it differs between the servers")
 
 
-def _moved(members: list[dict[str, Any]], nodes: list[dict[str, Any]]) -> Found:
+def _moved_members(members: list[dict[str, Any]], nodes: list[dict[str, Any]]) -> Found:
     """Name a server that announces another address than the one at which Raft looks for it."""
     stored = {each["address"] for each in members}
     for address in (each["cluster_address"].partition("//")[2] for each in nodes):

@@ -2,7 +2,8 @@
 
 A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
 After an error, `verdict` decides between `fail`, if nothing can have been stored, and `unknown`. A *way* is the route
-to one of the hosts that the user has listed for clients.
+to one of the hosts that the user has listed for clients. `Search` stays with a way until it fails, and `Kept` is a pool
+of connections. The run's `Spec` has the servers' addresses and the accounts.
 """
 
 from __future__ import annotations
@@ -98,7 +99,7 @@ STATUSES = {
 """HTTP status and why nothing was written (Vault API, "HTTP status codes").
 
 5xx is deliberately missing. After a 500, the next leader may still commit the write's Raft entry, which a leader
-appended before it stepped down. With 502 to 504, an edge may have lost the answer.
+appended before it stepped down. With 502 to 504, a proxy may have lost the answer.
 """
 SECRET = b'{"data":{"chaos":"1"}}'
 FIRST_VERSION = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
@@ -184,9 +185,11 @@ class VaultPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Vault."""
-        self._spec, self._route = spec, VaultRoute.of(spec)
+        self._spec = spec
+        self._route = VaultRoute.of(spec)
         self._content = SECRET if spec.states("vault", "may_overwrite") else FIRST_VERSION
-        self._fresh, self._limit = path.path.endswith("/fresh"), path.connections
+        self._fresh = path.path.endswith("/fresh")
+        self._limit = path.connections
         self._folder = f"{self._route.mount}/data/{folder(spec.run)}/"
         self._token = ""
         self._search = Search(self._route.ways())
@@ -228,11 +231,11 @@ class VaultPath:
             headers=headers,
             allow_redirects=not direct,
             **_certified(way),
-            trace_request_ctx=attempt,
+            trace_request_ctx=attempt,  # the session notes in it when the request is sent
         ) as answer:
             body = await answer.read()
             if answer.status == 403 and (newer := newer_token(self._route, headers["X-Vault-Token"])):
-                self._token = newer
+                self._token = newer  # the user has rotated it, and a 403 proves that nothing was written
                 await self._write(client, attempt, way, direct)
                 return
             if not 200 <= answer.status < 300:
@@ -277,6 +280,7 @@ class DirectVault(VaultPath):
         await super().close()
 
     async def _find_leader(self) -> tuple[aiohttp.ClientSession, VaultRoute]:
+        """Return an open session at the server that says it leads, and the route to it."""
         for server in self._spec.of("vault"):
             way = self._route.at(server.address, server.port)
             async with contextlib.AsyncExitStack() as unused:
@@ -284,7 +288,7 @@ class DirectVault(VaultPath):
                 with contextlib.suppress(aiohttp.ClientError, OSError):
                     async with client.get(url(way, "sys/health"), timeout=LEADER_WITHIN, **_certified(way)) as answer:
                         await answer.read()
-                    if answer.status == 200:
-                        unused.pop_all()
+                    if answer.status == 200:  # only the leader's health is 200
+                        unused.pop_all()  # keeps this session open
                         return client, way
         raise Refused("no-leader")

@@ -1,7 +1,10 @@
 """Checks whether the etcd behind Patroni keeps its quorum when a database server's machine dies.
 
 Without that quorum, no standby can take the leader's key. Patroni's API does not say where etcd is, so `_voters` looks
-for it. `quorum` is part of the conformance rule `postgresql-quorum`.
+for it. The user may name it as `etcd` in the *entry*, PostgreSQL's section of their platform file.
+
+`quorum` is part of the conformance rule `postgresql-quorum`. It yields a text if the next failover would fail, a `Risk`
+if only a later one would, and raises `NotChecked` if it cannot tell.
 """
 
 from __future__ import annotations
@@ -23,8 +26,9 @@ from chaosblink.products.postgresql.failover.takeover import dies_with, is_loopb
 from chaosblink.products.postgresql.readings import Row
 from chaosblink.products.postgresql.server import Postgresql
 
-_PORT, _MEMBERS = 2379, "/v3/cluster/member/list"
-_INSIDE = """import http.client as h, json, socket, struct, sys
+_PORT = 2379
+_MEMBERS = "/v3/cluster/member/list"
+_PRINT_VOTERS = """import http.client as h, json, socket, struct, sys
 from urllib.parse import urlsplit
 def get(at, method, path):
     link = h.HTTPConnection(at, timeout=1); link.request(method, path); return json.load(link.getresponse())
@@ -38,7 +42,7 @@ members = get(host + ':' + sys.argv[1], 'POST', sys.argv[2])['members']
 print(json.dumps([host, [[each, health(each)] for each in members if not each.get('isLearner')]]))"""
 """A script for Patroni's container, whose network we may not reach. It prints etcd's host, members and health.
 
-It finds etcd among the container's open connections.
+It finds etcd as the peer of an established connection (state 01 in /proc/net/tcp) to etcd's port.
 """
 
 
@@ -60,7 +64,7 @@ def quorum(servers: Servers) -> Found:
     voters = servers.read(_voters, servers.leader)
     needed = len(voters) // 2 + 1
     down = "".join(f", and {voter.name} is down" for voter in voters if voter.is_healthy is False)
-    for server in sorted(servers.answers, key=lambda server: server == servers.leader):
+    for server in sorted(servers.answers, key=lambda server: server == servers.leader):  # the primary comes last
         surviving = [
             voter for voter in voters if voter.is_healthy is not False and not dies_with(servers, server, voter.host)
         ]
@@ -70,7 +74,8 @@ def quorum(servers: Servers) -> Found:
             )
             yield why if server == servers.leader else Risk(why)
         elif server == servers.leader and sum(bool(voter.is_healthy) for voter in surviving) < needed:
-            if _is_apart(servers, voters):
+            # The quorum depends on voters that we cannot reach.
+            if _has_quorum_elsewhere(servers, voters):
                 continue
             silent = ", ".join(voter.name for voter in surviving if not voter.is_healthy)
             raise NotChecked(f"etcd on {silent} does not answer", "run this on a machine that reaches every member")
@@ -82,7 +87,7 @@ def _is_kubernetes(servers: Servers) -> bool:
     return "etcd" not in servers.entry and '"api_url"' in record
 
 
-def _is_apart(servers: Servers, voters: list[_Voter]) -> bool:
+def _has_quorum_elsewhere(servers: Servers, voters: list[_Voter]) -> bool:
     """Return whether etcd has a quorum in containers or pods of its own. A member is healthy only with a quorum."""
     if _place(servers.component) not in (CLUSTER, CONTAINERS) or not any(voter.is_healthy for voter in voters):
         return False
@@ -90,7 +95,9 @@ def _is_apart(servers: Servers, voters: list[_Voter]) -> bool:
 
 
 def _place(servers: Postgresql) -> str:
-    return str(parts[servers.name].place) if (parts := servers.target.parts) else ""
+    """Return where the platform file says the servers run, such as in containers; empty without such a file."""
+    entries = servers.target.parts
+    return str(entries[servers.name].place) if entries else ""
 
 
 def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
@@ -99,14 +106,21 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     We ask the platform file's `etcd`, or else the one that the primary's container uses, or else the usual port on the
     database servers.
     """
-    service, hosts = servers.service, {server.address for server in servers.instances() if server.address}
-    if not service.has("etcd") and _place(servers) == CONTAINERS and (found := _seen_inside(servers, leader)):
+    service = servers.service
+    hosts = {server.address for server in servers.instances() if server.address}
+    if (
+        not service.has("etcd")
+        and _place(servers) == CONTAINERS
+        and (found := _voters_seen_by_primary(servers, leader))
+    ):
         return found
     usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
     with ThreadPoolExecutor(9) as pool:
-        for at, listing in _lists(service, pool, usual):
+        for at, listing in _member_lists(service, pool, usual):
             if members := [each for each in listing.get("members", ()) if not each.get("isLearner")]:
-                return list(pool.map(partial(_voter, service, at, listing["header"].get("member_id")), members))
+                return list(
+                    pool.map(partial(_ask_for_health, service, at, listing["header"].get("member_id")), members)
+                )
     if service.has("etcd"):
         how = "check that address; if etcd demands a client certificate, add etcd_cert and etcd_key to the account"
         raise NotChecked("no etcd lists its members at the entry's `etcd`", how)
@@ -114,10 +128,10 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     raise NotChecked("no etcd was found", f"{how}; with another store, turn this rule off")
 
 
-def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
+def _member_lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
     """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
     try:
-        yield from pool.map(partial(_members, service), addresses(service, "etcd") or usual)
+        yield from pool.map(partial(_ask_for_members, service), addresses(service, "etcd") or usual)
     except EtcdNeedsLogin as refusal:
         if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
             raise
@@ -125,44 +139,51 @@ def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> 
             yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS)
 
 
-def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:
+def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Voter]:
     """Return the voters as the primary's container sees them.
 
     The result is empty if one is on the loopback, which may be this container or one that shares its network.
     """
     with suppress(ValueError):
-        asked, members = json.loads(inside(servers.target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
-        found = [_placed(each, asked, is_healthy) for each, is_healthy in members]
+        asked, members = json.loads(
+            inside(servers.target, leader, "python3", "-c", _PRINT_VOTERS, str(_PORT), _MEMBERS)
+        )
+        found = [_as_voter(each, asked, is_healthy) for each, is_healthy in members]
         return [] if any(is_loopback(voter.host) for voter in found) else found
     return []
 
 
-def _members(service: Service, at: Address) -> tuple[Address, Row]:
+def _ask_for_members(service: Service, at: Address) -> tuple[Address, Row]:
     with suppress(httpx.HTTPError):
         return at, ask(service, "etcd", at, _MEMBERS, method="POST")[_MEMBERS]
     return at, {}
 
 
-def _placed(member: Row, asked: str, is_healthy: bool | None) -> _Voter:
+def _as_voter(member: Row, asked: str, is_healthy: bool | None) -> _Voter:
     """Return a member as a voter. A lone member often calls itself localhost, which then means the `asked` host."""
     peer = Address.of(member["peerURLs"][0]).host
     host = asked if is_loopback(peer) else peer
     return _Voter(member.get("name", host), host, is_healthy)
 
 
-def _voter(service: Service, asked: Address, asked_id: str, member: Row) -> _Voter:
+def _ask_for_health(service: Service, asked: Address, asked_id: str, member: Row) -> _Voter:
     """Ask a member for its health.
 
     The member that gave us the list may be behind a forwarded port, so its working address is used again. One that has
     never started has no address for clients.
     """
-    down = _placed(member, asked.host, False)
+    unhealthy = _as_voter(member, asked.host, is_healthy=False)
     if not member.get("clientURLs"):
-        return down
-    at = Address.of(member["clientURLs"][0])
-    announced = replace(at, host=down.host) if is_loopback(at.host) else at
-    reachable = asked if member["ID"] == asked_id else announced
+        return unhealthy
+    announced = Address.of(member["clientURLs"][0])
+    listens_on_loopback = is_loopback(announced.host)
+    at = replace(announced, host=unhealthy.host) if listens_on_loopback else announced
+    if member["ID"] == asked_id:
+        at = asked
     try:
-        return replace(down, is_healthy=ask(service, "etcd", reachable, "/health")["/health"].get("health") == "true")
+        page = ask(service, "etcd", at, "/health")["/health"]
     except httpx.HTTPError as error:
-        return down if "refused" in str(error) and not is_loopback(at.host) else replace(down, is_healthy=None)
+        # A member that listens only on its loopback refuses us even if it is healthy.
+        is_down = "refused" in str(error) and not listens_on_loopback
+        return unhealthy if is_down else replace(unhealthy, is_healthy=None)
+    return replace(unhealthy, is_healthy=page.get("health") == "true")

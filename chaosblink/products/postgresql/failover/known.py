@@ -33,19 +33,22 @@ class SettingsTable:
     """The harmless values as a pattern, and what another can do."""
 
     def others(self, settings: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
-        """Yield the settings that are not understood. One that is empty or false is at its default."""
+        """Yield those of the `settings` that are not understood. One that is empty or false is at its default."""
         for name, value in settings.items():
             if name in self.names.split() or not value:
                 continue
             text = str(value).lower()
             if name in self.within:
                 least, most, why = self.within[name]
-                if not (re.fullmatch(r"-?\d{1,18}(\.\d+)?", text) and least <= float(text) <= most):
+                is_number = re.fullmatch(r"-?\d{1,18}(\.\d+)?", text)
+                if not (is_number and least <= float(text) <= most):
                     yield NotUnderstood(name, server, why)
-            elif name not in self.only:
+            elif name in self.only:
+                harmless, why = self.only[name]
+                if not re.fullmatch(harmless, text):
+                    yield NotUnderstood(name, server, why)
+            else:
                 yield NotUnderstood(str(name), server)
-            elif not re.fullmatch(self.only[name][0], text):
-                yield NotUnderstood(name, server, self.only[name][1])
 
 
 OF_REPLICATION = re.compile(
@@ -165,13 +168,17 @@ REPMGR = SettingsTable(
 def of_repmgr(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
     """Yield what is not understood in a repmgr.conf."""
     yield from REPMGR.others(conf, server)
-    attempts, apart = conf.get("reconnect_attempts", "6"), conf.get("reconnect_interval", "10")
-    if not attempts.isdecimal() or (apart.isdecimal() and (int(attempts) - 1) * int(apart) > _SLOW_S):
+    attempts = conf.get("reconnect_attempts", "6")  # repmgr's defaults
+    apart_s = conf.get("reconnect_interval", "10")
+    if not attempts.isdecimal() or (apart_s.isdecimal() and (int(attempts) - 1) * int(apart_s) > _SLOW_S):
         yield NotUnderstood("reconnect_attempts", server, _SLOW)
 
 
 def of_patroni(section: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
-    """Yield what is not understood in a section `postgresql`. Its ways to copy a server have names of the user's."""
+    """Yield what is not understood in Patroni's section `postgresql`.
+
+    Custom methods to create a replica are skipped, because the user chooses their names.
+    """
     methods = section.get("create_replica_methods") or section.get("create_replica_method") or ()
     copies = {name for name, value in section.items() if isinstance(value, dict) and "command" in value}
     rest = {name: value for name, value in section.items() if name not in copies and name not in methods}

@@ -1,8 +1,11 @@
 """Predicts whether Patroni would fail over now, and which standbys could win the race for the leader's key.
 
 It repeats the tests of `is_healthiest_node` in ha.py of Patroni 3.0 and 4.1 on what the members' REST APIs show. The
-base class `Manager` says what each public method must answer. A `Finding` is a reason with an optional fix, and
-`self.state(server)` has a server's settings and statistics from SQL.
+conformance rules call the public methods. A `Finding` is a reason with an optional fix, a `Risk` is one that the next
+failover survives, and `NotChecked` means that we cannot tell. `Assumed`, `Unexamined` and `NotUnderstood` are caveats.
+
+The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
+and `candidates` (the standbys without an `objection`). `servers.answers` has every server that the user has listed.
 """
 
 from __future__ import annotations
@@ -46,25 +49,32 @@ class Patroni(Manager):
         """The pages of each server's own Patroni. One answer is enough to find the APIs of the other members."""
         if self.servers.is_endpoint:
             raise NotChecked("Patroni's API is not behind the endpoint", NEEDS_ADMINISTRATOR)
-        running = [server for server in answering(self.servers) if self.state(server).manager]
-        named, pages = addresses(self.servers.component.service, "patroni_api"), dict[Instance, Row]()
-        for at in named or [Address(PATRONI_PORT)]:
-            pages |= self._read(PatroniPages(at, not named), running[:1] if at.host else running)
+        with_patroni = [server for server in answering(self.servers) if self.state(server).manager]
+        configured = addresses(self.servers.component.service, "patroni_api")
+        pages: dict[Instance, Row] = {}
+        for at in configured or [Address(PATRONI_PORT)]:
+            asked = with_patroni[:1] if at.host else with_patroni  # a bare port is tried on every server
+            pages |= self._read(PatroniPages(at, is_a_guess=not configured), asked)
         if not pages:
-            raise next(iter(self.servers.gaps), NotChecked("Patroni's API does not answer", _NAME_THE_API))
+            read_errors = self.servers.gaps
+            raise read_errors[0] if read_errors else NotChecked("Patroni's API does not answer", _NAME_THE_API)
         members = next(iter(pages.values()))["/cluster"].get("members", [])
-        for server in running:
+        for server in with_patroni:
             if server not in pages and (url := self._find_member(members, server).get("api_url")):
                 at = Address.of(url)
-                pages |= self._read(PatroniPages(replace(at, host="") if is_loopback(at.host) else at), [server])
+                if is_loopback(at.host):
+                    at = replace(at, host="")  # that is the server's loopback, not ours
+                pages |= self._read(PatroniPages(at), [server])
         return pages
 
     def _read(self, reader: PatroniPages, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
         """Return the pages by server. They are matched by start time, so that another cluster's API never counts."""
-        started, found = {self.state(server).own["started"]: server for server in answering(self.servers)}, {}
+        by_start_time = {self.state(server).own["started"]: server for server in answering(self.servers)}
+        found = {}
         for pages in self.servers.each(reader, asked).values():
             with suppress(KeyError, ValueError, TypeError):
-                found[started[datetime.fromisoformat(pages["/patroni"]["postmaster_start_time"])]] = pages
+                started = datetime.fromisoformat(pages["/patroni"]["postmaster_start_time"])
+                found[by_start_time[started]] = pages
         return found
 
     def _status(self, server: Instance) -> Row:
@@ -110,14 +120,15 @@ class Patroni(Manager):
 
     @property
     def _is_quorum(self) -> bool:
-        asked = str(self._config.get("synchronous_mode")).lower() == "quorum"
-        return asked and self._is_at_least(next(iter(self._pages)), 4)
+        is_configured = str(self._config.get("synchronous_mode")).lower() == "quorum"
+        return is_configured and self._is_at_least(next(iter(self._pages)), 4)  # Patroni 4 introduced that mode
 
     @property
     def _is_synchronous(self) -> bool:
         return _is_on(self._config.get("synchronous_mode")) or self._is_quorum
 
     def watching(self) -> Found:
+        """Yield what keeps Patroni from acting when the primary is lost."""
         for server in answering(self.servers):
             if not self.state(server).manager:
                 yield Risk(
@@ -148,6 +159,7 @@ class Patroni(Manager):
         return any(name.startswith("citus.") for name in self.state(server).settings)
 
     def quorum(self) -> Found:
+        """Yield why Patroni's store would be of no use without the primary's machine."""
         for server in self._pages:
             if self._is_cut_off(server):
                 yield Risk(f"Patroni on {server.name} does not reach its store", "repair that connection")
@@ -160,6 +172,7 @@ class Patroni(Manager):
         return bool(silent_s > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"])))
 
     def objection(self, standby: Instance) -> Finding | None:
+        """Return why Patroni would not promote this standby; None if it is a candidate."""
         return self._why_out_of_race(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
 
     def _why_out_of_race(self, standby: Instance) -> Finding | None:
@@ -167,7 +180,8 @@ class Patroni(Manager):
         if not self.state(standby).manager:
             return Finding("has no Patroni")
         if not self._member(standby) and len(self._members) >= len(self.servers.answers):
-            self.state(standby).setting("primary_conninfo")  # without it, the member may only be unrecognized
+            # Its member may be listed under a name that we may not read. This raises NotChecked if so.
+            self.state(standby).setting("primary_conninfo")
         if not self._member(standby) or self._is_cut_off(standby):
             return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
         if tag := self._tag(standby, "nofailover", "failover_priority", since=(3, 2)):
@@ -188,13 +202,17 @@ class Patroni(Manager):
         """Return how many bytes of WAL a standby lacks. The primary was read first, so later writes never count."""
         wal = self._status(standby)["xlog"]
         position = max(wal.get("received_location") or 0, wal.get("replayed_location") or 0)
-        return int(self.state(self.servers.leader).rows("pg_current_wal_flush_lsn()")[0]["at"] - position)
+        flushed_by_primary = self.state(self.servers.leader).rows("pg_current_wal_flush_lsn()")[0]["at"]
+        return int(flushed_by_primary - position)
 
     def _why_behind(self, standby: Instance) -> Finding | None:
-        if (lag := self._lag(standby)) > (most := int(self._config.get("maximum_lag_on_failover", _MOST_LAG))):
+        lag = self._lag(standby)
+        most = int(self._config.get("maximum_lag_on_failover", _MOST_LAG))
+        if lag > most:
             fix = "find out what slows its replication; a higher limit would let a failover lose more"
             return Finding(f"is {lag:,} bytes behind, but maximum_lag_on_failover is {most:,}", fix)
-        own, latest = self._status(standby).get("timeline") or 0, self._member(self.servers.leader).get("timeline", 0)
+        own = self._status(standby).get("timeline") or 0
+        latest = self._member(self.servers.leader).get("timeline", 0)
         if _is_on(self._config.get("check_timeline")) and own < latest:
             return Finding(f"is not on timeline {latest}, and check_timeline is on")
         return None
@@ -205,9 +223,9 @@ class Patroni(Manager):
             return None
         voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS]
         if self._is_quorum and voters:
-            needed = (
-                len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed + 1
-            )
+            # A commit is on `per_commit` voters, so any group larger than the remaining voters includes one of them.
+            per_commit = StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed
+            needed = len(voters) - per_commit + 1
             votes = sum(
                 not self._why_out_of_race(server) and self.name_of(server) in voters for server in self.standbys
             )
@@ -220,13 +238,15 @@ class Patroni(Manager):
         return Finding("is not a synchronous standby")
 
     def promotion(self) -> Found:
-        return ()  # pre_promote is not understood, and the watchdog is a test of the candidates
+        """Yield nothing: `not_understood` reports a pre_promote script, and `objection` a failed watchdog."""
+        return ()
 
     def _file(self, server: Instance) -> Rewind | None:
         """Return what a server's patroni.yml says; None if the account may not read files, or it is not found."""
         return self.servers.read(rewind, server) if self.state(server).patroni_file else None
 
     def not_understood(self) -> Found:
+        """Yield the settings and states that no rule judges (`known.py` lists those that one does)."""
         yield from super().not_understood()
         section = self._config.get("postgresql") or {}
         yield from known.PATRONI_DYNAMIC.others(self._config)
@@ -255,13 +275,14 @@ class Patroni(Manager):
                 yield Finding(f"{server.name} has no Patroni to redirect it", "start Patroni there")
 
     def rejoining(self) -> Found:
+        """Yield why the old primary could be neither rewound nor copied anew."""
         leader = self.servers.leader
         if not (own := self._file(leader)):
             yield Unexamined("what the primary's patroni.yml says about a rewind")
             own = Rewind()
         section = (self._config.get("postgresql") or {}) | own.settings
         if section.get(COPIES):
-            return
+            return  # Patroni then copies a diverged server anew, and needs no rewind
         if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_AFTER_FAILURE):
             fix = "give it that in the primary's database postgres, as pg_rewind's manual describes"
             yield Finding(f"Patroni's rewind user {own.user} lacks {own.lacks}", fix)
@@ -278,6 +299,7 @@ class Patroni(Manager):
         yield from self.without_hints()
 
     def strangers(self) -> list[str]:
+        """Return the members that Patroni lists, but the user's platform file does not."""
         listed = {self._member(server).get("name") for server in self.servers.answers}
         surplus = max(0, len(self._members) - len(self.servers.answers))
         return [each["name"] for each in self._members if each["name"] not in listed][:surplus]
@@ -286,10 +308,12 @@ class Patroni(Manager):
         return str(self._member(standby).get("name") or super().name_of(standby))
 
     def announced(self, server: Instance) -> tuple[str, int] | None:
+        """Return the host and the port to which Patroni would send this server's standbys."""
         member = self._member(server)
         return (member["host"], member.get("port", server.port)) if "host" in member else None
 
     def why_commits_hang(self, successor: Instance) -> Finding | None:
+        """Return why this standby would lack synchronous standbys after its promotion."""
         if not self._is_synchronous:
             fix = f"let Patroni's synchronous_mode manage it, and remove {SYNC_STANDBY_NAMES} from the parameters"
             finding = super().why_commits_hang(successor)
@@ -318,14 +342,17 @@ class Patroni(Manager):
             )
         streaming = {row["application_name"] for row in self.senders}
         direct = [server for server in self.standbys if self.name_of(server) in streaming]
-        picked = [server for server in direct if not self._tag(server, "nosync", "sync_priority", since=(4, 1))]
-        late = any(server in self.unfit or self.why_slow(server) or self._lag(server) > CAUGHT_UP for server in picked)
-        if not picked or late or any(map(has_stalled, self.senders)):
+        eligible = [server for server in direct if not self._tag(server, "nosync", "sync_priority", since=(4, 1))]
+        one_cannot_lead = any(
+            server in self.unfit or self.why_slow(server) or self._lag(server) > CAUGHT_UP for server in eligible
+        )
+        if not eligible or one_cannot_lead or any(map(has_stalled, self.senders)):
             return (
                 "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "
                 "and put the tag nosync only on those that do not"
             )
-        if any(row["state"] is None for row in self.senders):
+        states_are_hidden = any(row["state"] is None for row in self.senders)
+        if states_are_hidden:
             return (
                 "turn on Patroni's synchronous_mode, but not while a standby has stalled; "
                 "for the command, ask again with an account that has pg_monitor"

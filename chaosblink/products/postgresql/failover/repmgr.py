@@ -1,8 +1,11 @@
 """Predicts whether repmgrd would fail over now, and which standbys could win its election.
 
 It repeats the tests of `do_election` in repmgrd-physical.c of repmgr 5 on each standby's repmgr.conf and its copy of
-`repmgr.nodes`. The base class `Manager` says what each public method must answer. A `Finding` is a reason with an
-optional fix, and a `Risk` is one that the next failover may survive.
+`repmgr.nodes`, whose rows are the *records*. The conformance rules call the public methods. A `Finding` is a reason
+with an optional fix, and a `Risk` is one that the next failover may survive.
+
+The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
+and `candidates` (the standbys without an `objection`).
 """
 
 from __future__ import annotations
@@ -42,7 +45,7 @@ SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
 HAVING bool_and(folder ~ '^/' AND (pg_stat_file(folder || '/' || %s, true)).size IS NULL)"""
 """Has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
 _IS_MISSING = "SELECT WHERE (pg_stat_file(%s, true)).size IS NULL"
-_OF_THE_SHELL = re.compile(
+_SHELL_BUILTIN = re.compile(
     r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
 )
 """The first words of a command that are not looked up on the PATH."""
@@ -82,8 +85,9 @@ class _Node:
 
     def has_not_seen_upstream(self, seconds: int) -> bool:
         """Return whether repmgrd's last contact is so many seconds older than its interval."""
-        interval = self.written.get("monitor_interval_secs", "")
-        return bool((self.daemon["last_seen_s"] or 0) > seconds + (int(interval) if interval.isdecimal() else 2))
+        written = self.written.get("monitor_interval_secs", "")
+        interval_s = int(written) if written.isdecimal() else 2  # repmgr's default
+        return bool((self.daemon["last_seen_s"] or 0) > seconds + interval_s)
 
     @property
     def conf(self) -> dict[str, str]:
@@ -102,10 +106,8 @@ class _NodeReader:
         user, _, password = readings.strongest_account(servers)
         try:
             with readings.read_only_transaction(servers, server, (user, self.database, password)) as link:
-                [daemon], records = (
-                    readings.query_rows(link, _DAEMON),
-                    readings.query_rows(link, "SELECT * FROM repmgr.nodes"),
-                )
+                [daemon] = readings.query_rows(link, _DAEMON)
+                records = readings.query_rows(link, "SELECT * FROM repmgr.nodes")
                 by_id = {row["node_id"]: row for row in records}
                 paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
                 reads_files = bool(readings.query_rows(link, ALLOWED, [READ_FILE]))
@@ -129,7 +131,8 @@ def _words(command: str) -> list[str]:
 def _program(command: str) -> str:
     """Return the only program of a command; empty if it has several."""
     words = _words(command)
-    return PurePosixPath(words[0]).name if words and not re.search(r"[;|]|(?<!>)&", command) else ""
+    has_several = re.search(r"[;|]|(?<!>)&", command)  # the & in `2>&1` starts no program
+    return PurePosixPath(words[0]).name if words and not has_several else ""
 
 
 def _is_usual(name: str, command: str) -> bool:
@@ -144,21 +147,24 @@ def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str
         if readings.query_rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
             yield "data_directory", version
     for name in _COMMANDS:
-        words = _words(conf.get(name, ""))
-        # A path is a file if it is the program, or follows this word: repmgr's `-f`, or a shell.
-        takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
-        if (bare := re.match(r"[a-z][\w.-]*(?=\s|$)", conf.get(name, ""))) and not _OF_THE_SHELL.fullmatch(bare[0]):
+        command = conf.get(name, "")
+        bare_program = re.match(r"[a-z][\w.-]*(?=\s|$)", command)  # a first word without a folder
+        if bare_program and not _SHELL_BUILTIN.fullmatch(bare_program[0]):
             with suppress(NotChecked):
-                if readings.query_rows(link, _OFF_THE_PATH, bare[0]):
-                    yield name, f"{bare[0]} on repmgrd's PATH"
+                if readings.query_rows(link, _OFF_THE_PATH, bare_program[0]):
+                    yield name, f"{bare_program[0]} on repmgrd's PATH"
+        # An absolute path must exist if it is the program, follows repmgr's `-f`, or is a shell's script.
+        words = _words(command)
+        program = PurePosixPath(words[0]).name if words else ""
+        precedes_file = "-f" if program == "repmgr" else words[0] if program in ("sh", "bash") else ""
         for before, path in zip(["", *words], words, strict=False):
-            if before in ("", takes) and re.fullmatch(r"/[\w./-]+", path):
+            if before in ("", precedes_file) and re.fullmatch(r"/[\w./-]+", path):
                 with suppress(NotChecked):
                     if readings.query_rows(link, _IS_MISSING, path):
                         yield name, path
 
 
-def _place(record: Row) -> tuple[str, int]:
+def _address_in(record: Row) -> tuple[str, int]:
     """Return the host and the port in a node's record."""
     options = conninfo_to_dict(record["conninfo"])
     return str(options.get("hostaddr") or options.get("host") or "localhost"), int(options.get("port") or 5432)
@@ -174,7 +180,7 @@ class Repmgr(Manager):
         sessions = (row for server in answering(self.servers) for row in self.state(server).rows("pg_stat_activity"))
         reader = _NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
         asked = [server for server in self.servers.followers if self.servers.answers[server].role]
-        self.servers.each(reader, asked)
+        self.servers.each(reader, asked)  # reads them in parallel; `read` then returns each result or raises its error
         return {server: self.servers.read(reader, server) for server in asked}
 
     @property
@@ -226,7 +232,7 @@ class Repmgr(Manager):
         The plain command to register it makes the primary its upstream, so that is proposed only if it is true.
         """
         node = self._nodes[standby]
-        if node.daemon["id"] in (None, -1):
+        if node.daemon["id"] in (None, -1):  # the node's id is not known
             return None
         if not node.record:
             why = "has no record in repmgr"
@@ -241,11 +247,12 @@ class Repmgr(Manager):
         streams = any(row["application_name"] == node.written.get("node_name") for row in self.senders)
         if is_its_own and streams and node.record != self._primary:
             fix = self._repmgr_step(standby, "standby register --force")
-        return Finding(
-            why, self.servers.if_healthy(fix + ("" if node.daemon["runs"] else ", then start repmgrd there"))
-        )
+        if not node.daemon["runs"]:
+            fix += ", then start repmgrd there"
+        return Finding(why, self.servers.if_healthy(fix))
 
     def watching(self) -> Found:
+        """Yield why repmgrd would not act. That is only a risk while it would act on some standby."""
         idle = {server: why for server in self._nodes if (why := self._why_idle(server))}
         return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
 
@@ -281,12 +288,12 @@ class Repmgr(Manager):
         if record["type"] != "witness":
             return any(row["application_name"] == record["node_name"] for row in self.senders)
         try:
-            socket.create_connection(_place(record), CONNECT_S).close()
+            socket.create_connection(_address_in(record), CONNECT_S).close()
         except ConnectionRefusedError:
             return False
         except OSError:
             return self._has_spare_session()
-        return not dies_with(self.servers, self.servers.leader, _place(record)[0])
+        return not dies_with(self.servers, self.servers.leader, _address_in(record)[0])
 
     def _has_spare_session(self) -> bool:
         """Return whether the primary has more sessions of repmgrd than there are servers: a witness keeps one too."""
@@ -295,6 +302,7 @@ class Repmgr(Manager):
         return bool(sessions > len(answering(self.servers)) + self.servers.unlisted)
 
     def objection(self, standby: Instance) -> Finding | None:
+        """Return why repmgrd would not promote this standby; None if it is a candidate."""
         node = self._nodes[standby]
         if unregistered := self._why_unregistered(standby):
             return unregistered
@@ -312,11 +320,13 @@ class Repmgr(Manager):
         records = {server: self._nodes[server].record for server in self.candidates}
         ranked = sorted(records, key=lambda server: (-records[server]["priority"], records[server]["node_id"]))
         for rank, server in enumerate(ranked):
+            idle = self._why_idle(server)
             commands = (self._why_command_fails(server, name) for name in _COMMANDS if name != "follow_command")
-            for finding in filter(None, [idle] if (idle := self._why_idle(server)) else commands):
+            for finding in [idle] if idle else filter(None, commands):
                 yield Risk(*finding) if rank else finding  # only the first is sure to win
 
     def following(self) -> Found:
+        """Yield why a standby would not follow another one that is promoted."""
         for server in self.standbys:
             record = self._nodes[server].record
             must_move = set(self.candidates) - {server} and (not record or self._is_direct(record))
@@ -330,9 +340,9 @@ class Repmgr(Manager):
             return None
         if name in node.missing:
             return Finding(f"{name} of {standby.name} needs {node.missing[name]}, which does not exist", fix)
-        words, program = _words(command), _program(command)
-        is_empty = "validation" not in name and (program in ("true", "echo", ":") or "--dry-run" in words)
-        if program == "false" or is_empty:
+        program = _program(command)
+        does_nothing = program in ("true", "echo", ":") or "--dry-run" in _words(command)
+        if program == "false" or (does_nothing and name != "failover_validation_command"):
             return Finding(f"{name} of {standby.name} cannot do its job", fix)
         return None
 
@@ -350,20 +360,17 @@ class Repmgr(Manager):
             must_move = bool(set(self.candidates) - {server})
             for name in _COMMANDS:
                 is_run = must_move if name == "follow_command" else server in self.candidates
-                if (
-                    is_run
-                    and not _is_usual(name, node.conf.get(name, ""))
-                    and not self._why_command_fails(server, name)
-                ):
+                is_custom = not _is_usual(name, node.conf.get(name, ""))
+                if is_run and is_custom and not self._why_command_fails(server, name):
                     yield NotUnderstood(name, server.name, "it is not the usual command")
             if "data_directory" in node.missing:
                 yield NotUnderstood("data_directory", server.name, "repmgr.conf names a folder without a database")
             if must_move and state.settings.get("primary_slot_name") and not node.record.get("slot_name"):
                 yield NotUnderstood("primary_slot_name", server.name, "repmgr does not create it on a new primary")
-            if self._primary and leads_elsewhere(
-                *_place(self._primary), self.servers.leader, self.state(self.servers.leader), server
-            ):
-                yield NotUnderstood("conninfo", self.servers.leader.name, "repmgrd may watch another server")
+            if self._primary:
+                leader = self.servers.leader
+                if leads_elsewhere(*_address_in(self._primary), leader, self.state(leader), server):
+                    yield NotUnderstood("conninfo", leader.name, "repmgrd may watch another server")
             if node.conf.get("event_notification_command"):
                 yield Unexamined("what repmgr's event_notification_command does")
         if sum(row["type"] == "primary" for row in self._active) > 1:
@@ -373,10 +380,11 @@ class Repmgr(Manager):
         return self.without_hints()
 
     def strangers(self) -> list[str]:
+        """Return the standbys that repmgr lists, but the user's platform file does not."""
         listed = {node.daemon["id"] for node in self._nodes.values()}
         standbys = [row for row in self._active if row["type"] == "standby"]
         surplus = max(0, len(standbys) - len(self.servers.followers))
         return [row["node_name"] for row in standbys if row["node_id"] not in listed][:surplus]
 
     def announced(self, server: Instance) -> tuple[str, int] | None:
-        return _place(self._nodes[server].record)
+        return _address_in(self._nodes[server].record)

@@ -21,10 +21,17 @@ from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.products.postgresql.server_files import Connection
 from chaosblink.system import yaml_files
 
-USES_REWIND, COPIES = "use_pg_rewind", "remove_data_directory_on_diverged_timelines"
+USES_REWIND = "use_pg_rewind"
+COPIES = "remove_data_directory_on_diverged_timelines"
 COPIES_AFTER_FAILURE = "remove_data_directory_on_rewind_failure"
-_PLACES = ("../patroni", "/etc/patroni/config", "/etc/patroni/patroni", "/etc/patroni", "/home/postgres/postgres")
-"""Beside the data directory, and where the packages and Spilo have it."""
+_PATHS_WITHOUT_ENDING = (
+    "../patroni",
+    "/etc/patroni/config",
+    "/etc/patroni/patroni",
+    "/etc/patroni",
+    "/home/postgres/postgres",
+)
+"""Where patroni.yml may be: beside the data directory, and where the packages and Spilo put it."""
 _FILE = """SELECT text, current_setting('data_directory') AS data
     FROM unnest(ARRAY['.yml', '.yaml']) ending, pg_read_file(%s || ending, 0, 1000000, true) text WHERE text <> ''"""
 """Returns the file at a path without its ending, and the server's data directory."""
@@ -61,13 +68,13 @@ def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
         suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
         readings.read_only_transaction(servers, server, (account, "postgres", password)) as link,
     ):
-        if not (section := _section(link)):
+        if not (section := _postgresql_section(link)):
             return None
         settings = {key: section[key] for key in (USES_REWIND, COPIES, COPIES_AFTER_FAILURE) if key in section}
-        strange = tuple(known.of_patroni(section, server.name))
-        result = Rewind(settings, not_understood=strange, has_callbacks=bool(section.get("callbacks")))
+        not_understood = tuple(known.of_patroni(section, server.name))
+        result = Rewind(settings, not_understood=not_understood, has_callbacks=bool(section.get("callbacks")))
         user = section.get("authentication", {}).get("rewind", {}).get("username")
-        if not user or section.get("database", "postgres") != "postgres":  # the rights there are not read
+        if not user or section.get("database", "postgres") != "postgres":  # we read rights only in that database
             return result
         if not (roles := readings.query_rows(link, _ROLE, _FUNCTIONS, user)):
             return replace(result, user=user, lacks="a role that may log in")
@@ -76,9 +83,9 @@ def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
     return None
 
 
-def _section(link: Connection) -> Row:
+def _postgresql_section(link: Connection) -> Row:
     """Return the section `postgresql` of the file that names this server's data directory."""
-    for place in _PLACES:
+    for place in _PATHS_WITHOUT_ENDING:
         with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
             for file in readings.query_rows(link, _FILE, place):
                 section = yaml_files.load(file["text"])["postgresql"]

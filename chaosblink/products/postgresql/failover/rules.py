@@ -5,8 +5,12 @@ primary rejoin (docs/reference/rules.md). Most rules pass their question to the 
 or repmgr.
 
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name. `Present` notes something
-that must still be there after a fault, and `servers.had` is what was noted before it.
+work. `Assumed` and `Unexamined` are caveats for the output, and `Successor` is the predicted new primary. `Present`
+notes something that must still be there after a fault; `servers.had` holds those notes, so it is empty before a fault.
+
+The user lists their servers in a *platform file* (`servers.parts`), and may count others as `unlisted`. An *endpoint*
+is a managed database, of which we reach only the primary. The *service* is the address that applications use, and its
+`entrances` are its hosts and ports. A *candidate* is a standby that the manager may promote.
 """
 
 from __future__ import annotations
@@ -44,14 +48,17 @@ _ADMIT = f"add a replication line for that server above any that rejects it, and
 def manager_of(servers: Servers) -> Manager:
     """Return the manager that has a session on the servers."""
     names = {state.manager for state in servers.each(read_state, answering(servers)).values()}
-    return next((kind for kind in (Patroni, Repmgr) if kind.name in names), Manager)(servers)
+    for manager_class in (Patroni, Repmgr):
+        if manager_class.name in names:
+            return manager_class(servers)
+    return Manager(servers)
 
 
-def _with_candidates(servers: Servers) -> Manager:
+def _manager_with_candidates(servers: Servers) -> Manager:
     """Return the manager for a later step, which is left out if no server can be chosen."""
-    if servers.is_endpoint or not (failover := manager_of(servers)).candidates:
+    if servers.is_endpoint or not (cluster := manager_of(servers)).candidates:
         raise NotApplicable
-    return failover
+    return cluster
 
 
 @rule(
@@ -64,11 +71,12 @@ def _with_candidates(servers: Servers) -> Manager:
     step=Step.NOTICE,
 )
 def manager(servers: Servers) -> Found:
-    if (failover := manager_of(servers)).name:
-        yield Present(failover.name)
-    elif servers.had:  # it is then reported as gone
+    cluster = manager_of(servers)
+    if cluster.name:  # the manager is Patroni or repmgr
+        yield Present(cluster.name)
+    elif servers.had:  # the engine reports that the manager from before the fault is gone
         return
-    yield from failover.watching()
+    yield from cluster.watching()
 
 
 @rule(
@@ -91,7 +99,7 @@ def members(servers: Servers) -> Found:
     if servers.is_endpoint or not servers.parts:
         raise NotApplicable
     yield Present("the list of servers")
-    if servers.had:  # a watched command may have added a standby
+    if servers.had:  # the maintenance that we have just watched may have added a standby
         return
     if not servers.leaders:
         raise NotApplicable
@@ -111,27 +119,26 @@ def members(servers: Servers) -> Found:
     step=Step.CHOOSE,
 )
 def candidate(servers: Servers) -> Found:
-    if not (failover := manager_of(servers)).candidates:
+    cluster = manager_of(servers)
+    if not cluster.candidates:
         servers.need_all_listed()
-        yield from failover.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
+        yield from cluster.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
         return
     if not servers.component.service.entrances:
         cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
         yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
-    if not failover.name:
+    if not cluster.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
-    if restoring := [
-        server.name for server in failover.candidates if failover.state(server).settings.get("restore_command")
-    ]:
+    restoring = [server.name for server in cluster.candidates if cluster.state(server).settings.get("restore_command")]
+    if restoring:
         yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
-    yield Successor(servers.leader.name, tuple(server.name for server in failover.candidates), failover.loses_nothing())
-    if all(map(failover.why_slow, failover.candidates)):
+    yield Successor(servers.leader.name, tuple(server.name for server in cluster.candidates), cluster.loses_nothing())
+    if all(map(cluster.why_slow, cluster.candidates)):
         servers.need_all_listed()
-        yield from (
-            Risk(*why)
-            for server in failover.candidates
-            if not failover.why_stuck(server) and (why := failover.why_slow(server))
-        )
+        for server in cluster.candidates:
+            # `promotion` reports a standby that is stuck.
+            if not cluster.why_stuck(server) and (why := cluster.why_slow(server)):
+                yield Risk(*why)
 
 
 @rule(
@@ -144,9 +151,9 @@ def candidate(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    failover = _with_candidates(servers)
-    yield from filter(None, map(failover.why_stuck, failover.candidates))  # it still receives WAL, so it may win
-    yield from failover.promotion()
+    cluster = _manager_with_candidates(servers)
+    yield from filter(None, map(cluster.why_stuck, cluster.candidates))  # it still receives WAL, so it may win
+    yield from cluster.promotion()
 
 
 @rule(
@@ -159,7 +166,7 @@ def promotion(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def understood(servers: Servers) -> Found:
-    return _with_candidates(servers).not_understood()
+    return _manager_with_candidates(servers).not_understood()
 
 
 @rule(
@@ -172,8 +179,8 @@ def understood(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def spare_standby(servers: Servers) -> Found:
-    failover = _with_candidates(servers)
-    return filter(None, map(failover.why_commits_hang, failover.candidates))
+    cluster = _manager_with_candidates(servers)
+    return filter(None, map(cluster.why_commits_hang, cluster.candidates))
 
 
 @rule(
@@ -186,10 +193,11 @@ def spare_standby(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def writable(servers: Servers) -> Found:
-    failover, name = _with_candidates(servers), "default_transaction_read_only"
-    if failover.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
-        for server in failover.candidates:
-            if (state := failover.state(server)).settings[name] == "on":
+    cluster = _manager_with_candidates(servers)
+    name = "default_transaction_read_only"
+    if cluster.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
+        for server in cluster.candidates:
+            if (state := cluster.state(server)).settings[name] == "on":
                 yield Finding(f"{name} is on for {server.name}", state.on_command_line(name))
 
 
@@ -203,16 +211,17 @@ def writable(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def followers(servers: Servers) -> Found:
-    if len((failover := _with_candidates(servers)).standbys) < 2:
+    cluster = _manager_with_candidates(servers)
+    if len(cluster.standbys) < 2:
         raise NotApplicable
-    yield from failover.following()
-    yield from filter(
-        None, (failover.why_stuck(server) for server in failover.standbys if server not in failover.candidates)
-    )
-    for successor in failover.candidates:
-        yield from filter(
-            None, (failover.why_refused(server, successor) for server in failover.standbys if server != successor)
-        )
+    yield from cluster.following()
+    for server in cluster.standbys:
+        if server not in cluster.candidates and (stuck := cluster.why_stuck(server)):  # `promotion` has the candidates
+            yield stuck
+    for successor in cluster.candidates:
+        for server in cluster.standbys:
+            if server != successor and (refused := cluster.why_refused(server, successor)):
+                yield refused
 
 
 @rule(
@@ -249,17 +258,18 @@ def _why_not_at_primary(servers: Servers) -> Found:
 
 def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
     """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
-    leader, failover = servers.leader, manager_of(servers)
+    leader = servers.leader
+    cluster = manager_of(servers)
     listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in entrances)]
-    may_move = not failover.name  # an unknown manager may take the address along
+    may_move = not cluster.name  # an unknown manager may take the address along
     if is_tied_to(leader, entrances) and not may_move:
         fix = "name a proxy that follows the primary, or list every server in `service`"
         yield Finding(f"the service is the address of {leader.name} itself", fix)
-    elif len(listed) == len(entrances) > 1:
+    elif len(listed) == len(entrances) > 1:  # the address is a list of the servers themselves
         with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
-            if lacking := [server.name for server in failover.candidates if server not in listed]:
+            if lacking := [server.name for server in cluster.candidates if server not in listed]:
                 yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
-    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not failover.runs_scripts():
+    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not cluster.runs_scripts():
         fix = (
             "point its `host` at a proxy or a name that follows the primary; "
             "if a program rewrites it, prove that on a test installation, and name this rule in `rules_off`"
@@ -279,6 +289,6 @@ def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Fo
     step=Step.REJOIN,
 )
 def rejoin(servers: Servers) -> Found:
-    failover = _with_candidates(servers)
-    yield from failover.rejoining()
-    yield from filter(None, (failover.why_refused(servers.leader, server) for server in failover.candidates))
+    cluster = _manager_with_candidates(servers)
+    yield from cluster.rejoining()
+    yield from filter(None, (cluster.why_refused(servers.leader, server) for server in cluster.candidates))

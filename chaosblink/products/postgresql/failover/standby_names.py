@@ -18,9 +18,10 @@ class StandbyNames:
     def of(cls, setting: str) -> StandbyNames:
         """Parse a value such as `ANY 2 (a, b, c)`. A bare list of names means that one of them is needed."""
         counted = re.fullmatch(r"(?is)\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*", setting)
-        found = re.findall(r'"((?:[^"]|"")*)"|([^\s,]+)', counted[2] if counted else setting)
-        names = frozenset((quoted.replace('""', '"') or plain).lower() for quoted, plain in found)
-        return cls(int(counted[1]) if counted else min(len(names), 1), names)
+        pairs = re.findall(r'"((?:[^"]|"")*)"|([^\s,]+)', counted[2] if counted else setting)  # quoted or plain
+        names = frozenset((quoted.replace('""', '"') or plain).lower() for quoted, plain in pairs)
+        needed = int(counted[1]) if counted else min(len(names), 1)
+        return cls(needed, names)
 
     def count(self, names: Iterable[str]) -> int:
         """Return how many standbys with these application names may confirm a commit."""

@@ -3,6 +3,9 @@
 The conformance rules in `rules.py` ask a `Manager` one question for each step of a failover. `Patroni` and `Repmgr` are
 subclasses that add their own tests. An answer is a `Finding`: a reason, and an optional fix that is safe in the present
 state. `NotChecked` means that we cannot tell, and `NotApplicable` that the question does not arise.
+
+`servers.followers` are the listed servers besides the primary, and `servers.unlisted` counts those that the user's
+platform file leaves out. `servers.read(reader, server)` calls a reader once and caches the result.
 """
 
 from __future__ import annotations
@@ -25,8 +28,10 @@ from chaosblink.products.postgresql.server import why_asynchronous
 
 CAUGHT_UP = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
-_CONFIRMS_S, _REPORTS_S = 2, 15
-"""Seconds within which a healthy standby replies: to new WAL, and otherwise with its regular status."""
+_CONFIRMS_S = 2
+"""Seconds within which a healthy standby confirms new WAL."""
+_REPORTS_S = 15
+"""Seconds within which it sends its regular status if there is no new WAL."""
 LIMITS = (
     "max_connections",
     "max_prepared_transactions",
@@ -112,7 +117,7 @@ class Manager:
             for setting in known.POSTGRESQL.others(changed, server.name):
                 if server in self.candidates or setting.name in known.OF_FOLLOWERS:
                     yield setting
-        if not all(map(self.why_slow, self.candidates)):  # or else another rule objects
+        if not all(map(self.why_slow, self.candidates)):  # if all are slow, the rule `postgresql-candidate` says so
             for server in self.candidates:
                 if self.state(server).rows("pg_is_wal_replay_paused()") and not self.why_stuck(server):
                     yield NotUnderstood("paused_replay", server.name, "if it has paused itself, it cannot be promoted")
@@ -120,10 +125,12 @@ class Manager:
     def strangers(self) -> list[str]:
         """Return the standbys that the platform file lacks."""
         replaying = [row["application_name"] for row in self.senders if row["is_standby"]]
-        if (surplus := len(replaying) - len(self.servers.followers)) <= 0:
+        surplus = len(replaying) - len(self.servers.followers)
+        if surplus <= 0:
             return []
         listed = {self.name_of(server) for server in self.standbys}
-        return sorted(replaying, key=lambda name: name in listed)[:surplus]
+        unknown_first = sorted(replaying, key=lambda name: name in listed)
+        return unknown_first[:surplus]
 
     def name_of(self, standby: Instance) -> str:
         """Return the application name under which a standby streams."""
@@ -139,7 +146,8 @@ class Manager:
         """Return why a server would lack synchronous standbys after its promotion."""
         wanted = StandbyNames.of(self.state(successor).settings[SYNC_STANDBY_NAMES])
         others = [server for server in self.standbys if server != successor] if wanted.needed else []
-        left = self.servers.unlisted + (len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others)))
+        matching = len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others))
+        left = matching + self.servers.unlisted  # we assume that unlisted servers match
         if left >= wanted.needed or why_asynchronous(self.servers.read(read_application, successor)):
             return None
         return Finding(f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {left}")
@@ -148,15 +156,16 @@ class Manager:
         """Return whether every commit waits for at least one candidate."""
         settings = self.servers.read(read_application, self.servers.leader)
         wanted = StandbyNames.of(settings[SYNC_STANDBY_NAMES])
+        # A commit has reached a candidate unless the other synchronous clients can confirm it by themselves.
         others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
-        with suppress(NotChecked):
+        with suppress(NotChecked):  # a candidate whose name we may not read stays among the others
             for name in map(self.name_of, self.candidates):
                 if name in others:
                     others.remove(name)
         return not why_asynchronous(settings) and wanted.count(others) < wanted.needed
 
     def to_synchronous(self) -> str:
-        """Return how to make commits wait for a standby. It has a command only if one standby may then fail."""
+        """Return advice on making commits wait. It has a command only if commits would survive a standby's loss."""
         prompt = [server for server in self.candidates if not self.why_slow(server)]
         streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
         fit = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
@@ -194,7 +203,8 @@ class Manager:
 
     def why_stuck(self, standby: Instance) -> Finding | None:
         """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
-        state, primary = self.state(standby), self.state(self.servers.leader).settings
+        state = self.state(standby)
+        primary = self.state(self.servers.leader).settings
         low = [name for name in LIMITS if int(state.settings[name]) < int(primary[name])]
         targets = [name for name in _TARGETS if state.settings.get(name)]
         if not (low or targets):
@@ -221,21 +231,24 @@ class Manager:
 
     def _logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
         """Return each user and address with which a follower may log in to its new primary; empty where not known."""
+        # The old primary streams from no server yet, so we assume that it will use its successor's replication user.
         is_primary = follower == self.servers.leader
         with suppress(NotChecked):
             name = self.name_of(successor if is_primary else follower)
-            if rows := [row for row in self.senders if row["application_name"] == name]:
-                if not is_primary:
-                    return [(row["usename"], row["address"] or "") for row in rows]
+            rows = [row for row in self.senders if row["application_name"] == name]
+            if rows and not is_primary:
+                return [(row["usename"], row["address"] or "") for row in rows]
+            if rows:
+                user = rows[0]["usename"]
                 hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
-                own = [each for each in (*hosts, follower.address) if names.is_address(each)]
-                if own:
-                    return [(rows[0]["usename"], "" if ip_address(each).is_loopback else each) for each in own]
+                if own := [host for host in (*hosts, follower.address) if names.is_address(host)]:
+                    return [(user, "" if ip_address(address).is_loopback else address) for address in own]
         return [("", "")]
 
     def without_hints(self) -> Found:
         """Yield a finding if pg_rewind would refuse the primary's data."""
-        settings, name = self.state(self.servers.leader).settings, self.servers.leader.name
+        settings = self.state(self.servers.leader).settings
+        name = self.servers.leader.name
         if "on" not in (settings["wal_log_hints"], settings["data_checksums"]):
             fix = f"set wal_log_hints = on everywhere, which needs a restart: {RESTART_ORDER}"
             yield Finding(
@@ -252,11 +265,12 @@ def is_caught_up(sender: Row) -> bool:
 
 def has_stalled(sender: Row) -> bool:
     """Return whether a standby has stopped replying. It counts as streaming until wal_sender_timeout."""
-    return bool((sender["silent_s"] or 0) > (_CONFIRMS_S if sender["lag"] else _REPORTS_S))
+    allowed_s = _CONFIRMS_S if sender["lag"] else _REPORTS_S
+    return bool((sender["silent_s"] or 0) > allowed_s)
 
 
 def is_loopback(host: str) -> bool:
-    """Return whether a host means another machine to each server that uses it."""
+    """Return whether a host is a loopback address or a Unix socket, and so differs from machine to machine."""
     return host in ("localhost", "127.0.0.1", "::1", "0.0.0.0") or host.startswith("/")
 
 
@@ -283,18 +297,24 @@ def _admits(lines: list[Row], user: str, address: str) -> bool:
         if line["error"] or "replication" not in line["database"]:
             continue
         is_named = bool({"all", user} & {*line["user_name"]})
-        if user and not is_named and not any(name.startswith(("+", "/")) for name in line["user_name"]):
+        has_group_or_pattern = any(name.startswith(("+", "/")) for name in line["user_name"])
+        if user and not is_named and not has_group_or_pattern:
             continue
         is_comparable = bool(address and line["netmask"])
         if is_comparable and ip_address(address) not in ip_network(network_of(line), strict=False):
             continue
         if line["auth_method"] != "reject":
             return True
-        if is_named and line["type"] == "host" and (is_comparable or line["address"] == "all"):
+        surely_rejects = is_named and line["type"] == "host" and (is_comparable or line["address"] == "all")
+        if surely_rejects:
             return False
     return False
 
 
 def network_of(line: Row) -> str:
     """Return the address of a line of pg_hba.conf, with its prefix."""
-    return f"{line['address']}/{int(ip_address(line['netmask'])).bit_count()}" if line["netmask"] else line["address"]
+    address: str = line["address"]
+    if not line["netmask"]:
+        return address
+    prefix_length = int(ip_address(line["netmask"])).bit_count()
+    return f"{address}/{prefix_length}"
