@@ -2,6 +2,9 @@
 
 The user names running servers with platform files or addresses, or else a Helm chart or manifests. Each cluster of
 servers gets a `ConformanceReport`: the results of its rules, which say whether it is ready to fail over.
+
+A *platform file* is the YAML that describes the user's servers, and `Parts` are its entries, one for each product. A
+`Target` is those servers, opened for use. Most imports are inside functions, so that other commands start quickly.
 """
 
 from __future__ import annotations
@@ -126,16 +129,16 @@ def conformance(
         raise PlatformError("ask about running servers and about a chart or manifests in separate commands")
     from chaosblink.report.clusters import METRICS, Clusters
 
-    folder = output or _reports(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
+    folder = output or _default_reports_folder(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     if why := unwritable(folder.absolute()):
         raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
     if run_facts.exists(folder):
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
     read = [each for source in sources for each in read_clusters(name, source)]
-    clusters = Clusters(read or [_read_files(**chart_options)])
+    clusters = Clusters(read or [_read_chart_or_manifests(**chart_options)])
     if len(clusters.every) == 1 and clusters.worst.error:
-        if (folder / METRICS).exists():  # a job that has worked before must learn of it
+        if (folder / METRICS).exists():  # a monitoring job has written metrics here before, which must show the error
             clusters.write(folder)
         raise PlatformError(clusters.worst.error)
     click.echo(clusters.text())
@@ -143,7 +146,7 @@ def conformance(
     sys.exit(clusters.exit_code)
 
 
-def _reports(reads_files: bool) -> Path:
+def _default_reports_folder(reads_files: bool) -> Path:
     """Return where reports go without --output. That is never inside a chart, because Helm would pack them."""
     usual = RUNS.with_name("conformance")
     if reads_files and any((folder / "Chart.yaml").exists() for folder in usual.resolve().parents):
@@ -151,7 +154,9 @@ def _reports(reads_files: bool) -> Path:
     return usual
 
 
-def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> ConformanceReport:
+def _read_chart_or_manifests(
+    chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any
+) -> ConformanceReport:
     from chaosblink.conformance.charts import reading
 
     if bool(chart) == bool(manifests):
@@ -171,18 +176,21 @@ def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
     from chaosblink.discovery import from_address
     from chaosblink.report.readiness import ConformanceReport
 
-    shown = str(source) if isinstance(source, Path) else from_address.shown(source)
+    shown = str(source) if isinstance(source, Path) else from_address.shown(source)  # an address without its password
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
-    blank = ConformanceReport([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
+    options = shlex.join([option, shown])
+    blank = ConformanceReport(
+        results=[], servers=[], options=options, began=_now(), seconds=0, cluster=cluster, source=shown
+    )
     try:
         if isinstance(source, Path):
-            yield _checked(name, source, _with_rules(source), {}, blank)
+            yield _apply_rules_to(name, source, _with_rules(source), {}, blank)
             return
         for discovered in from_address.clusters(source):
             named = replace(blank, cluster=discovered.name or shown)
             try:
-                judged = _checked(name, None, from_address.parts_of(discovered), discovered.variables, named)
-                lone = discovered.lone_server
+                judged = _apply_rules_to(name, None, from_address.parts_of(discovered), discovered.variables, named)
+                lone = discovered.lone_server  # the URL named one server, not a proxy or a list
                 yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
             except PlatformError as error:
                 yield replace(named, error=str(error))
@@ -191,7 +199,7 @@ def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
         yield replace(blank, error=str(error))
 
 
-def _checked(
+def _apply_rules_to(
     name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], blank: ConformanceReport
 ) -> ConformanceReport:
     """Open the servers for reading, and fill a `blank` result in with their rules. `variables` hold their accounts."""
@@ -200,8 +208,10 @@ def _checked(
     from chaosblink.conformance.rule_outcome import NO_ANSWER
 
     with _own_environment(variables), _opened(name, file, parts) as (target, options), passwords.tried_once():
-        results, servers = apply_rules(target), [each.name for each in target.instances()]
-    if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
+        results = apply_rules(target)
+        servers = [each.name for each in target.instances()]
+    nothing_answers = {each.component for each in results if each.why == NO_ANSWER} == parts.keys()
+    if nothing_answers:
         refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
     seconds = (_now() - blank.began).total_seconds()
     return replace(blank, results=results, servers=servers, options=options + blank.options, seconds=seconds)
@@ -214,7 +224,8 @@ def _now() -> datetime.datetime:
 @contextmanager
 def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
     """Keep one cluster's passwords and TLS settings from the next."""
-    ours, callers = dict(os.environ), dict(CALLERS)
+    ours = dict(os.environ)
+    callers = dict(CALLERS)  # the user's original environment, from which accounts are read
     CALLERS.update(variables)
     try:
         yield

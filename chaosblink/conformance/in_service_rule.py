@@ -1,6 +1,8 @@
 """The conformance rule `KIND-in-service`: every listed server answers and works, and exactly one of them leads.
 
-The engine adds it for every store, and for the servers that support one, such as poolers.
+The engine adds it for every store (a database), and for the servers that support one, such as poolers. A kind's
+`leading` is its name for the leader's role, and is empty if it has none. A server's `answer` has its role, or else its
+`trouble`.
 """
 
 from __future__ import annotations
@@ -37,7 +39,8 @@ def in_service_rule(kind: type[Server]) -> Rule:
 
 def check_in_service(servers: Servers) -> Found:
     """Yield each server that is in trouble, with the product's remedy, and a wrong number of leaders."""
-    remedies, place = servers.component.advice().remedies, PlaceAdvice()
+    remedies = servers.component.advice().remedies
+    place = PlaceAdvice()  # the general words for a remedy's placeholders
     for server, answer in servers.answers.items():
         if answer.trouble:
             fix = next((fix for pattern, fix in remedies.items() if re.search(f"(?i){pattern}", answer.trouble)), "")

@@ -3,6 +3,9 @@
 A component is all servers of one kind, such as a database or its pooler. `rules_of` collects the rules for a kind.
 `apply_rules` first asks every server for its role, and then runs each rule in a thread of its own. All of that shares
 one deadline, so a frozen server delays the answer only once.
+
+A *target* is the user's opened platform. A *store* is a component that holds data, and a *set* is one leader with its
+followers. `SharedCalls` runs calls in threads under that deadline, and runs equal calls only once.
 """
 
 from __future__ import annotations
@@ -56,7 +59,7 @@ def rules_of(kind: type[Server]) -> list[Rule]:
     later one counts.
     """
     collected = []
-    if kind.name in components.describable() and (kind.entry.has_data or kind.store_behind):
+    if kind.name in components.describable() and (kind.entry.has_data or kind.store_behind):  # a store, or its helper
         collected.append(in_service_rule(kind))
     own = {kind.name: importlib.import_module(kind.rules_module)} if kind.rules_module else {}
     for name, source in (*own.items(), *plugins.every("rules").items()):
@@ -65,7 +68,8 @@ def rules_of(kind: type[Server]) -> list[Rule]:
         if not rules or any(rule.component not in components.KNOWN for rule in rules):
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
         collected += [rule for rule in rules if rule.component == kind.name]
-    if own and discovery_of(kind.name) and all(rule.name != f"{kind.name}-members" for rule in collected):
+    can_list_its_members = own and discovery_of(kind.name)
+    if can_list_its_members and all(rule.name != f"{kind.name}-members" for rule in collected):
         collected.append(members_rule(kind.name, kind.title, in_service_rule(kind).experiment))
     return list({rule.name: rule for rule in collected}.values())
 
@@ -82,44 +86,50 @@ def apply_rules(
     off: Mapping[str, str] = {name: why for component in deployed for name, why in component.rules_off.items()}
     off = {**off, **target.settings.get(RULES_OFF, {})}
     had = {result.rule: result.present for result in before}
-    importlib.import_module("chaosblink.components.asking")  # so that loading it does not count as a server's time
+    # Load these now, so that they do not count as a server's time.
+    importlib.import_module("chaosblink.components.asking")
     target.services()
     calls = SharedCalls(within_s)
 
     def judge(rule: Rule, component: Server) -> RuleResult | None:
         if rule.name in off:
             return plain_result(rule, OFF, off[rule.name])
-        parts, kept = target.parts, had.get(rule.name, ())
-        sets = calls.result(calls.start(_roles, component, calls))
-        return apply_rule(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept, off)
+        entries = target.parts  # those of the user's platform file
+        must_remain = had.get(rule.name, ())
+        answers_by_set = calls.result(calls.start(_roles_by_set, component, calls))
+        sets = [Servers(component, answers, entries, must_remain, calls) for answers in answers_by_set]
+        return apply_rule(rule, sets, must_remain, off)
 
     results = []
-    for rule, future in [(rule, calls.start(judge, rule, component)) for rule, component in rules]:
+    started = [(rule, calls.start(judge, rule, component)) for rule, component in rules]
+    for rule, future in started:
         try:
             results.append(calls.result(future, _JUDGING_S))
         except Exception as error:  # a plug-in's component may raise anything
             results.append(plain_result(rule, UNKNOWN, one_line(error)))
-    followed = {components.store_for(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
-    return [_with_store(result, followed) for result in results if result]
+    predicted = {components.store_for(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
+    return [_with_store(result, predicted) for result in results if result]
 
 
-def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
-    """Name the store in a result if the output predicts that store's failover from its rules.
+def _with_store(result: RuleResult, predicted: set[str]) -> RuleResult:
+    """Name the store in a result, so that the output counts it towards that store's failover.
 
-    It does so for a store with a leader, and for those that are `followed` by a rule that names a successor.
+    `predicted` are the stores with a rule that names the next leader. For any other, the result of the rule
+    `in-service` says that this was not examined.
     """
-    if (store := components.store_for(result.component)) in followed:
+    store = components.store_for(result.component)
+    if store in predicted:
         return replace(result, store=store)
     if result.rule == f"{result.component}-in-service":
         result = replace(result, unexamined=(f"which server of {store} takes over",))
     return replace(result, store=store) if components.KNOWN[store].leading else result
 
 
-def _roles(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
+def _roles_by_set(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
     asked = {server: calls.start(_answer_and_cluster, component, server, calls) for server in component.instances()}
     sets = component.by_set(list(asked)).values()
-    return [_of_one_cluster({server: asked[server].result() for server in members}) for members in sets]
+    return [_without_strangers({server: asked[server].result() for server in members}) for members in sets]
 
 
 def _answer_and_cluster(component: Server, server: Instance, calls: SharedCalls) -> _Reply:
@@ -127,7 +137,7 @@ def _answer_and_cluster(component: Server, server: Instance, calls: SharedCalls)
     return _Reply(answer, cluster_id(component, server) if answer.role else "")
 
 
-def _of_one_cluster(replies: dict[Instance, _Reply]) -> dict[Instance, Answer]:
+def _without_strangers(replies: dict[Instance, _Reply]) -> dict[Instance, Answer]:
     """Return the answers. A server outside the majority's cluster loses its role, so that no rule counts it."""
     answers = {server: reply.answer for server, reply in replies.items()}
     ids = {server: reply.cluster_id for server, reply in replies.items() if reply.cluster_id}

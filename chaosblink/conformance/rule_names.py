@@ -14,7 +14,8 @@ from chaosblink.system.environment import DESCRIPTION
 
 def unknown_rules(rules_off: Mapping[str, str]) -> Iterator[str]:
     """Yield a line for each key that names neither a rule for running servers nor one for charts."""
-    if DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
+    in_a_runs_pod = DESCRIPTION in os.environ
+    if in_a_runs_pod:  # it may lack the user's plug-ins, and with them their rules
         return
     known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
     for key in rules_off:

@@ -74,6 +74,7 @@ def apply_rule(rule: Rule, sets: list[Servers], had: tuple[str, ...], off: Mappi
         present=present,
         findings=tuple(dict.fromkeys(finding.why for finding in wrong)),
         experiment=f"{rule.component}-failover" if sets[0].is_endpoint else rule.experiment,
+        # Whether it stops a step of the failover. A result without findings does not.
         blocks=bool(rule.step) and not all(isinstance(finding, Risk) for finding in wrong),
         has_gaps=bool(gaps),
         leaders=tuple(leader.name for servers in sets for leader in servers.leaders if not servers.is_endpoint),
@@ -92,7 +93,7 @@ def _run(rule: Rule, sets: list[Servers]) -> tuple[list[Yielded], bool]:
         try:
             if rule.check is not check_in_service and not any(answer.role for answer in servers.answers.values()):
                 raise ConnectionError(NO_ANSWER)
-            if rule.name != f"{rule.component}-members":  # it may name the missing leader
+            if rule.name != f"{rule.component}-members":  # that rule must run, since it can name the unlisted leader
                 _need_listed_leader(servers)
             yielded.extend(rule.check(servers))  # it keeps what was yielded before an error
         except NotApplicable:
@@ -149,8 +150,18 @@ def _with_status(rule: Rule, wrong: list[Finding], gaps: list[Exception]) -> Rul
 
 def plain_result(rule: Rule, status: str, why: str = "", fix: str = "") -> RuleResult:
     """Return a result that has only the rule's own texts, a status, its reason and a fix."""
-    texts = why, rule.effect if status == FAIL else "", fix, rule.experiment
-    return RuleResult(rule.name, rule.component, rule.question, rule.title, status, *texts, step=rule.step)
+    return RuleResult(
+        rule.name,
+        rule.component,
+        rule.question,
+        rule.title,
+        status,
+        why=why,
+        effect=rule.effect if status == FAIL else "",
+        fix=fix,
+        experiment=rule.experiment,
+        step=rule.step,
+    )
 
 
 def _joined(texts: Iterable[str]) -> str:

@@ -3,6 +3,9 @@
 The chart rules use them to check that each address leads to a Service, and that it follows a store's leader. We do not
 know the applications, so this is a heuristic: it collects keys and values from variables, arguments and mounted files,
 and keeps those that look like a host in the cluster.
+
+A *release* is the chart's rendered manifests, and a *workload* is one Deployment, StatefulSet or the like. A *kind* is
+a kind of server that we recognize, such as a database; it is empty for other containers.
 """
 
 from __future__ import annotations
@@ -66,20 +69,16 @@ class Address:
     def servers(self, release: Release) -> list[Container]:
         """Return the server containers that its Service leads to at its port."""
         service = self.found_in(release)
+        if not service:
+            return []
         containers = [
-            container
-            for workload in (release.behind(service) if service else ())
-            for container in workload.containers
-            if container.kind
+            container for workload in release.behind(service) for container in workload.containers if container.kind
         ]
-        ports = mappings_at(service.spec, "ports") if service else []
-        targets = [as_text(one.get("targetPort", self.port)) for one in ports if int_at(one, "port") == self.port]
-        if targets:
-            return [
-                container
-                for container in containers
-                if {str(container.port), container.ports.get(container.port)} & set(targets)
-            ]
+        service_ports = [port for port in mappings_at(service.spec, "ports") if int_at(port, "port") == self.port]
+        if targets := {as_text(port.get("targetPort", self.port)) for port in service_ports}:
+            # A targetPort is either a container port's number or its name.
+            return [each for each in containers if {str(each.port), each.ports.get(each.port)} & targets]
+        # The Service does not list this port, or the address has none.
         return [
             container
             for container in containers
@@ -90,6 +89,7 @@ class Address:
 def spreads_over(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
     selector = texts_at(service.spec, "selector").items()
+    # A selector for a role needs a label that only running pods get, so the pod template does not match it.
     unfiltered = [workload for workload in release.behind(service) if selector <= workload.labels.items()]
     return sum(
         workload.replicas for workload in unfiltered if any(container.kind == kind for container in workload.containers)
@@ -106,13 +106,13 @@ def nearest_service(release: Release, address: Address) -> Object | None:
     ]:
         return same_name[0]
     of_its_kind = {container.workload for container in release.of_kind(address.kind)}
-    leading = [
+    fitting = [  # they lead to that kind of server, and are not headless
         resource
         for resource in services
         if of_its_kind & set(release.behind(resource)) and resource.spec.get("clusterIP") != "None"
     ]
     return max(
-        leading, key=lambda resource: SequenceMatcher(None, resource.name, address.service).ratio(), default=None
+        fitting, key=lambda resource: SequenceMatcher(None, resource.name, address.service).ratio(), default=None
     )
 
 
@@ -137,12 +137,15 @@ def in_settings(settings: dict[str, str], release: Release, home: str, words: Ma
             continue
         for scheme, hosts in _host_lists(key, value):
             for match in filter(None, map(_HOST.fullmatch, hosts)):
-                host, port = match[1], int(match[2] or _port_beside(key, settings))
+                host = match[1]
+                port = int(match[2] or _port_beside(key, settings))
+                # The host's own name is the weakest hint, and counts only without a scheme and a port.
                 hints = scheme, key, "" if scheme or port else host
                 hinted = (kind for hint in hints for kind, pattern in words.items() if re.search(pattern, hint))
                 kind = kind_by_port.get(port) or next(hinted, "")
-                if (scheme or kind or _NAMES_A_HOST.search(key)) and (place := _place(host, release, home)):
-                    shown_key = key.partition("\0")[2] or key
+                is_a_destination = scheme or kind or _NAMES_A_HOST.search(key)
+                if is_a_destination and (place := _resolve_host(host, release, home)):
+                    shown_key = key.partition("\0")[2] or key  # without the prefix from `_settings`
                     yield Address(shown_key, *place, port, kind, scheme, is_alone=len(hosts) == 1)
 
 
@@ -162,7 +165,7 @@ def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
         return [(scheme, re.split("[/?#]", rest.rpartition("@")[2])[0].split(",")) for scheme, rest in urls]
     if re.search(r"(?i)pass|secret|token|key$", key):
         return []
-    if hosts := re.findall(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):
+    if hosts := re.findall(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):  # as in `host=a,b port=5432 dbname=shop`
         port = "".join(re.findall(r"(?i)(?:^|[\s;])port=([0-9]+)", value)[:1])
         scheme = "libpq" if re.search(r"\b(dbname|sslmode)=", value) else ""
         return [(scheme, [f"{one}:{port}" if port and ":" not in one else one for one in hosts[0].split(",")])]
@@ -170,17 +173,18 @@ def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
     return [("", hosts)] if _NAMES_A_HOST.search(key) or all(":" in one for one in hosts) else []
 
 
-def _place(host: str, release: Release, home: str) -> tuple[str, str, str] | None:
+def _resolve_host(host: str, release: Release, home: str) -> tuple[str, str, str] | None:
     """Return the Service, the namespace and the pod that a host names; None if it is outside the cluster."""
     labels = host.split(".")
-    if "svc" in labels[2:4]:
+    if "svc" in labels[2:4]:  # [POD.]SERVICE.NAMESPACE.svc...
         *pod, service, namespace = labels[: labels.index("svc", 2)]
         return service, namespace, "".join(pod)
     if len(labels) == 1:
         return None if host in _NO_HOSTS else (host, home, "")
-    if len(labels) == 2 and release.find("Service", home, labels[1]) and re.search(r"-\d+$", labels[0]):
+    is_pod_of_service = len(labels) == 2 and release.find("Service", home, labels[1]) and re.search(r"-\d+$", labels[0])
+    if is_pod_of_service:  # as in db-0.db-headless
         return labels[1], home, labels[0]
-    if len(labels) <= 3 and labels[-1] in release.namespaces:
+    if len(labels) <= 3 and labels[-1] in release.namespaces:  # [POD.]SERVICE.NAMESPACE
         return labels[-2], labels[-1], "".join(labels[:-2])
     return None
 
@@ -196,17 +200,17 @@ def _settings(container: Container) -> Iterator[tuple[str, str]]:
         yield f"{index}\0{option or f'{tool} --host'}", value
     for index, url in enumerate(_URL.finditer(command)):
         yield f"{index}\0its command", url[0]
-    yield from _in_lines("", command)
+    yield from _settings_in_lines("", command)
     for path, value in container.files.items():
         file = PurePosixPath(path)
         if value.text and not value.text.startswith("#!") and file.suffix not in (".sh", ".py", ".pl", ".lua", ".sql"):
-            yield from _in_file(file.name, value.text)
+            yield from _settings_in_file(file.name, value.text)
 
 
-def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
+def _settings_in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
     """Yield the settings of a file: every value of YAML or JSON, and otherwise the lines that name a host."""
     if not re.search("yaml|yml|json", name):
-        yield from _in_lines(name, content)
+        yield from _settings_in_lines(name, content)
         return
     with suppress(FileError):
         for _, data in kubernetes_documents(content, name):
@@ -215,7 +219,9 @@ def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
                 yield f"{name}\0{'.'.join(path)}", ",".join(as_text(one) for one in parts if isinstance(one, str | int))
 
 
-def _in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:
-    for index, (key, value) in enumerate(_SETTING.findall(re.sub(r"(?m)^[ \t]*(#|//|;).*$", "", content))):
+def _settings_in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:
+    """Yield the `key=value` and `key: value` pairs of a text that may name a host."""
+    without_comments = re.sub(r"(?m)^[ \t]*(#|//|;).*$", "", content)
+    for index, (key, value) in enumerate(_SETTING.findall(without_comments)):
         if not value.startswith("//") and (_NAMES_A_HOST.search(key) or "://" in value):
             yield f"{name}{index}\0{key}", value

@@ -17,6 +17,7 @@ from chaosblink.conformance.charts.objects import mapping_at, mappings_at, merge
 from chaosblink.system.yaml_files import kubernetes_documents
 
 _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
+"""The files that we read; all others are skipped."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -32,10 +33,9 @@ class ChartFiles:
     @classmethod
     def read(cls, path: Path) -> ChartFiles:
         if not path.is_dir():
-            return cls(_unpacked(path.read_bytes()), is_packed=True)
-        paths = (
-            [file for file in path.iterdir() if file.is_file()] + _below(path / "templates") + _below(path / "charts")
-        )
+            return cls(_unpack(path.read_bytes()), is_packed=True)
+        top_level = [file for file in path.iterdir() if file.is_file()]
+        paths = top_level + _files_below(path / "templates") + _files_below(path / "charts")
         names = {file.relative_to(path).as_posix(): file for file in paths}
         return cls({name: file.read_bytes() for name, file in names.items() if _WANTED.search(name)})
 
@@ -68,10 +68,12 @@ class ChartFiles:
 
     def children(self) -> dict[str, ChartFiles]:
         """Return its sub-charts by the key of their values."""
-        folders: dict[str, dict[str, bytes]] = {}
+        folders: dict[str, dict[str, bytes]] = {}  # the files of each folder or archive in charts/
         for name, content in self.files.items():
             if match := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
-                folders.setdefault(match[1], {}).update({match[2]: content} if match[2] else _unpacked(content))
+                sub_chart, path_within = match.groups()
+                files = {path_within: content} if path_within else _unpack(content)
+                folders.setdefault(sub_chart, {}).update(files)
         below = [
             ChartFiles(files, f"{self.folder}charts/{name}/", self.is_packed or name.endswith(".tgz"))
             for name, files in folders.items()
@@ -91,13 +93,14 @@ class ChartFiles:
         return {tuple(path.strip().split(".")) for path in conditions if path} | below
 
 
-def _below(folder: Path) -> list[Path]:
+def _files_below(folder: Path) -> list[Path]:
     """Return the files below a folder. Like Helm, follow a sub-chart that is a link."""
     tops = list(folder.iterdir()) if folder.is_dir() else []
     return [file for top in tops for file in (top, *top.rglob("*")) if file.is_file()]
 
 
-def _unpacked(archive: bytes) -> dict[str, bytes]:
+def _unpack(archive: bytes) -> dict[str, bytes]:
+    """Return the wanted files of a packaged chart, by their paths below its top folder."""
     with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
         members = {member.name.partition("/")[2]: member for member in packed if member.isfile()}
         opened = {name: packed.extractfile(member) for name, member in members.items() if _WANTED.search(name)}

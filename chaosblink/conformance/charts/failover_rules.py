@@ -1,10 +1,12 @@
 """The chart rules that predict a failover for any product: placement, disruption budgets and network policies.
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a workload that it has examined, a `Violation`
-for a problem, and `Undecided` if the manifests do not tell. `release.repair` returns the Helm values that would fix a
-violation in a chart that we know. A container's `kind` is the server that it runs, or empty.
+They read a chart's rendered manifests (a *release*), without a cluster. Each yields `HOLDS` (None) for a workload that
+it has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell. `release.repair` returns the
+Helm values that would fix a violation in a chart that we know.
 
-The products' own rules also use `electors_of` and `misdirected`.
+A container's `kind` is the server that it runs, or empty if we recognize none. A *store* is a database, and an
+*elector* is a separate kind of server that decides a store's failovers. A workload is `operated` if an operator would
+create it. The products' own rules also use `electors_of` and `misdirected`.
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ def _replicated_workloads(release: ChartRelease) -> list[Workload]:
 )
 def stores(release: ChartRelease) -> ChartFindings:
     """Name the databases that no rule can judge, so that a clean result does not hide them."""
-    for resource in release.foreign:
+    for resource in release.foreign:  # the custom resources of operators that we do not know
         if not _RUNS_NO_SERVERS.fullmatch(resource.group):
             yield Undecided(
                 f"the {resource} was not read, because BlinkChaos does not know the operator of {resource.group}"
@@ -91,11 +93,10 @@ def stores(release: ChartRelease) -> ChartFindings:
 
 def _is_a_store(container: Container, images: str) -> bool:
     """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
-    path = re.sub(r"@.*|:[^/]*$", "", text_at(container.spec, "image")).split("/")
+    path = re.sub(r"@.*|:[^/]*$", "", text_at(container.spec, "image")).split("/")  # without a digest or a tag
     is_its_image = any(re.fullmatch(images, "/".join(path[-parts:])) for parts in (1, 2))
-    return is_its_image and (
-        container.workload.object.kind == "StatefulSet" or bool(container.ports) or not container.words
-    )
+    looks_like_a_server = container.workload.object.kind == "StatefulSet" or container.ports or not container.words
+    return is_its_image and bool(looks_like_a_server)
 
 
 @chart_rule(
@@ -125,13 +126,16 @@ def placement(release: ChartRelease) -> ChartFindings:
 
 def is_spread(workload: Workload) -> bool:
     """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
-    apart = mapping_at(workload.spec, "affinity", "podAntiAffinity")
-    terms = [mapping_at(one, "podAffinityTerm") or one for key in apart for one in mappings_at(apart, key)]
-    return workload.object.kind == "DaemonSet" or any(
-        workload.may_match(mapping_at(one, "labelSelector"))
-        and workload.namespace in (list_at(one, "namespaces") or [workload.namespace])
-        for one in (*terms, *mappings_at(workload.spec, "topologySpreadConstraints"))
-        if one.get("labelSelector") is not None  # without one, it selects no pod
+    if workload.object.kind == "DaemonSet":
+        return True
+    anti_affinity = mapping_at(workload.spec, "affinity", "podAntiAffinity")
+    entries = [entry for key in anti_affinity for entry in mappings_at(anti_affinity, key)]
+    terms = [mapping_at(entry, "podAffinityTerm") or entry for entry in entries]  # a preferred one wraps its term
+    return any(
+        workload.may_match(mapping_at(term, "labelSelector"))
+        and workload.namespace in (list_at(term, "namespaces") or [workload.namespace])
+        for term in (*terms, *mappings_at(workload.spec, "topologySpreadConstraints"))
+        if term.get("labelSelector") is not None  # without one, it selects no pod
     )
 
 
@@ -159,11 +163,9 @@ def budgets(release: ChartRelease) -> ChartFindings:
             continue
         selector = mapping_at(selecting[0].spec, "selector")
         neighbours = [
-            other_workload
-            for other_workload in release.workloads
-            if other_workload.namespace == workload.namespace and not other_workload.is_job
+            other for other in release.workloads if other.namespace == workload.namespace and not other.is_job
         ]
-        covered = sum(workload.replicas for workload in neighbours if workload.may_match(selector))
+        covered = sum(other.replicas for other in neighbours if other.may_match(selector))
         # Servers that vote need their majority. Of any others, one is enough.
         votes = any(container.kind in voting for container in workload.containers) and workload.replicas > 2
         spare = (workload.replicas - 1) // 2 if votes else covered - 1
@@ -192,7 +194,9 @@ def _may_evict(budget: Object, pods: int) -> int:
     fix="add a rule for that port and those pods",
 )
 def policies(release: ChartRelease) -> ChartFindings:
-    for source, target, port in _connections(release) if release.every("NetworkPolicy") else ():
+    if not release.every("NetworkPolicy"):
+        return
+    for source, target, port in _connections(release):
         yield HOLDS
         for workload, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
             applying = [
@@ -213,14 +217,16 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
     """
     peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
     for kind in dict.fromkeys(container.kind for container in release.servers):
+        if not _has_peers(kind):
+            continue
         elector = components.KNOWN[kind].elected_by
-        for servers in release.sets(kind) if _has_peers(kind) else ():
+        for servers in release.sets(kind):
+            sources = [container.workload for container in (*servers, *electors_of(release, servers, elector))]
             for target in servers:
-                sources = [container.workload for container in (*servers, *electors_of(release, servers, elector))]
-                for source in (
-                    workload for workload in sources if workload is not target.workload or workload.replicas > 1
-                ):
-                    yield from ((source, target, port) for port in peer_ports.get(kind, (target.port,)))
+                for source in sources:
+                    is_same_pod = source is target.workload and source.replicas <= 1
+                    if not is_same_pod:
+                        yield from ((source, target, port) for port in peer_ports.get(kind, (target.port,)))
     for source, addresses in release.addresses.items():
         for address in addresses:
             if address.is_alone and address.kind:
@@ -233,37 +239,29 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
 
 def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:
     """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
-    in_namespace = [
-        container
-        for container in release.of_kind(kind)
-        if container.workload.namespace == servers[0].workload.namespace
-    ]
-    sidecars = [
-        container
-        for container in in_namespace
-        if any(container.workload is other_container.workload for other_container in servers)
-    ]
+    first = servers[0].workload
+    electors = [elector for elector in release.of_kind(kind) if elector.workload.namespace == first.namespace]
+    sidecars = [elector for elector in electors if any(elector.workload is server.workload for server in servers)]
+    if sidecars:
+        return sidecars
     standalone = [
-        container
-        for container in in_namespace
-        if all(other_container.kind in ("", kind) for other_container in container.workload.containers)
+        elector for elector in electors if all(other.kind in ("", kind) for other in elector.workload.containers)
     ]
-    return sidecars or [
-        container for container in standalone if container.workload.object.chart == servers[0].workload.object.chart
-    ]
+    return [elector for elector in standalone if elector.workload.object.chart == first.object.chart]
 
 
 def _restricts(policy: Object, side: str) -> bool:
     """Return whether a NetworkPolicy restricts a side, which is `Ingress` or `Egress`."""
-    return side in (
-        list_at(policy.spec, "policyTypes") or ["Ingress", "Egress" if mappings_at(policy.spec, "egress") else ""]
-    )
+    if stated := list_at(policy.spec, "policyTypes"):
+        return side in stated
+    return side == "Ingress" or bool(mappings_at(policy.spec, "egress"))  # Kubernetes' default
 
 
 def _admits(policy: Object, side: str, peer: Workload, target: Container, port: int) -> bool:
     """Return whether one of a policy's rules for a side allows this peer and the target's port."""
-    for one in mappings_at(policy.spec, side.lower()):
-        ports, peers = mappings_at(one, "ports"), mappings_at(one, "from" if side == "Ingress" else "to")
+    for rule in mappings_at(policy.spec, side.lower()):
+        ports = mappings_at(rule, "ports")
+        peers = mappings_at(rule, "from" if side == "Ingress" else "to")
         has_port = not ports or any(_is_port(entry, port, target.ports.get(port, "")) for entry in ports)
         if has_port and (not peers or any(_is_peer(entry, policy, peer) for entry in peers)):
             return True
@@ -277,7 +275,10 @@ def _is_port(entry: dict[str, Any], port: int, name: str) -> bool:
 
 
 def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
-    """Return whether an entry may select a workload. Addresses and a namespace's own labels are not known."""
+    """Return whether a policy's entry may select a workload.
+
+    We know neither the pods' addresses nor a namespace's labels, apart from its name. So we assume that those match.
+    """
     if entry.get("ipBlock"):
         return True
     is_in_namespace = peer.namespace == policy.namespace
@@ -292,21 +293,21 @@ def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
 def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Workload, Violation | None]]:
     """Yield each client of a kind of server, with a violation if its address does not follow the leader."""
     for workload, addresses in release.addresses.items():
-        if any(container.kind == kind for container in workload.containers) or all(
-            container.is_in_front for container in workload.containers
-        ):
+        runs_such_a_server = any(container.kind == kind for container in workload.containers)
+        is_proxy_or_exporter = all(container.is_in_front for container in workload.containers)
+        if runs_such_a_server or is_proxy_or_exporter:
             continue
-        for address in (address for address in addresses if address.is_alone and not _ONLY_READS.search(address.key)):
-            if servers := [container for container in address.servers(release) if container.kind == kind]:
-                where = _not_the_leader(release, address, servers[0])
-                yield (
-                    workload,
-                    Violation(
-                        f"{workload} connects to {address} ({address.key}), {where}", fix, settings=(address.setting,)
-                    )
-                    if where
-                    else HOLDS,
-                )
+        for address in addresses:
+            if not address.is_alone or _ONLY_READS.search(address.key):  # with a list, the client finds the leader
+                continue
+            servers = [container for container in address.servers(release) if container.kind == kind]
+            if not servers:
+                continue
+            if where := _not_the_leader(release, address, servers[0]):
+                why = f"{workload} connects to {address} ({address.key}), {where}"
+                yield workload, Violation(why, fix, settings=(address.setting,))
+            else:
+                yield workload, HOLDS
 
 
 def _not_the_leader(release: ChartRelease, address: Address, server: Container) -> str:
@@ -314,9 +315,9 @@ def _not_the_leader(release: ChartRelease, address: Address, server: Container) 
     service = address.found_in(release)
     if not service or server.workload.replicas < 2:
         return ""
-    if address.pod or any(
-        key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in texts_at(service.spec, "selector")
-    ):
+    selector = texts_at(service.spec, "selector")
+    selects_one_pod = any(key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in selector)
+    if address.pod or selects_one_pod:
         return "which is always the same pod"
     count = spreads_over(release, service, server.kind)
     return f"which leads to all {count} servers" if count > 1 else ""

@@ -1,8 +1,12 @@
-"""Finds the file and the key in which the fix for a chart rule's violation belongs.
+"""Finds the file and the key in which the fix for a chart rule's violation belongs, so that the output can show it.
 
-If the violation has values that repair it, their keys are the answer. Otherwise its `settings` are looked up in the
-values and templates behind the object at fault. A wrong place would mislead, so only a single match counts; with
-several or none, the answer is the object's template.
+If the violation has Helm values that repair it, their keys are the answer. Otherwise its `settings`, which are regular
+expressions, are looked up in the values and templates behind the Kubernetes object at fault. A wrong place would
+mislead, so only a single match counts; with several or none, the answer is the object's template.
+
+A `Key` is the path of a value, such as `("db", "replicaCount")`. An object's `source` is its template, such as
+`shop/charts/db/templates/service.yaml`. `ValuePlaces` knows where each value is set. A *packed* chart is an archive,
+which the user cannot edit.
 """
 
 from __future__ import annotations
@@ -37,7 +41,8 @@ class FixLocator:
     """Locates fixes in one release. Without a `renderer`, only the manifests are known."""
 
     def __init__(self, release: Release, renderer: Renderer | None = None) -> None:
-        self._release, self._renderer = release, renderer
+        self._release = release
+        self._renderer = renderer
         self._charts: dict[Key, ChartFiles] = {}
 
     @cached_property
@@ -52,48 +57,65 @@ class FixLocator:
     def _by_name(self) -> dict[str, list[Object]]:
         named: dict[str, list[Object]] = {}
         for resource in self._release.objects:
-            if not mapping_at(resource.data, "operated"):
+            if not mapping_at(resource.data, "operated"):  # an operator's future object is in no file
                 named.setdefault(str(resource), []).append(resource)
         return named
 
     def places(self, violation: Violation) -> tuple[FixPlace, ...]:
         """Return where a violation's fix belongs; nothing if it is about no object."""
-        named = (self._by_name.get(name) for name in _NAMED_OBJECT.findall(violation.why))
-        at_fault = [violation.at] if violation.at else next(filter(None, named), [])
         repair = dict(flattened(violation.values or {}))
+        at_fault = self._objects_at_fault(violation)
         if not (values := self.values):
+            # Without the chart, we can name only the keys to set, and the objects or their templates.
             keys = [FixPlace(Edit.SET, "your values", key=dotted(key)) for key in repair]
-            holders = [self._holder(resource, violation.settings) for resource in at_fault]
-            return (*keys, *(place for holder in holders for place in _in_manifests(holder, not repair)))
+            holders = [self._holder_of_setting(resource, violation.settings) for resource in at_fault]
+            files = [place for holder in holders for place in _places_in_manifests(holder, with_template=not repair)]
+            return (*keys, *files)
         if repair:
             differing = [key for key, value in repair.items() if values.value_of(key) != value]
             return tuple(map(values.place_for, differing or repair))
-        return tuple(place for resource in at_fault for place in self._in_chart(values, resource, violation))
+        return tuple(place for resource in at_fault for place in self._places_in_chart(values, resource, violation))
+
+    def _objects_at_fault(self, violation: Violation) -> list[Object]:
+        """Return the violation's own object, or else those with the first kind and name that its text mentions."""
+        if violation.at:
+            return [violation.at]
+        named = (self._by_name.get(name) for name in _NAMED_OBJECT.findall(violation.why))
+        return next(filter(None, named), [])
 
     def of_render_error(self, violation: Violation) -> tuple[FixPlace, ...]:
         """Return the value that Helm's error names, if any, and the template that fails."""
         if not (values := self.values) or not (template := TEMPLATE.search(violation.why)):
             return ()
-        keys = [_whole_key(template[1], path) for path in _VALUE.findall(violation.why)[:1]]
-        return *map(values.place_for, keys), self._template(values, template[1], int((template[2] or ":0")[1:]))
+        source = template[1]
+        line = int(template[2].removeprefix(":")) if template[2] else 0
+        keys = [_whole_key(source, path) for path in _VALUE.findall(violation.why)[:1]]
+        return *map(values.place_for, keys), self._template_place(values, source, line)
 
-    def _in_chart(self, values: ValuePlaces, resource: Object, violation: Violation) -> list[FixPlace]:
+    def _places_in_chart(self, values: ValuePlaces, resource: Object, violation: Violation) -> list[FixPlace]:
         """Return the places of a violation's settings, or else its usual key, or else the object's template."""
-        prefix, chart = sub_chart_keys(resource.source), self._chart_of(values, resource.source)
-        found = [self._of_setting(values, resource, re.compile(one, re.MULTILINE)) for one in violation.settings]
+        prefix = sub_chart_keys(resource.source)
+        chart = self._chart_of(values, resource.source)
+        found = [self._place_of_setting(values, resource, re.compile(one, re.MULTILINE)) for one in violation.settings]
         if places := [place for place in found if place]:
             return places
         usual = tuple(violation.usual_key.split("."))
-        if usual[1:] and usual[1] in mapping_at(chart.data("values.yaml"), usual[0]):
+        fits_this_chart = len(usual) > 1 and usual[1] in mapping_at(chart.data("values.yaml"), usual[0])
+        if fits_this_chart:
             return [values.place_for((*prefix, *usual))]
-        template = [self._template(values, resource.source)] if resource.source else []
+        template = [self._template_place(values, resource.source)] if resource.source else []
         if chart.is_packed and prefix:
             return [FixPlace(Edit.LOOK_UNDER, values.last_file, key=dotted(prefix)), *template]
         return template
 
-    def _of_setting(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> FixPlace | None:
-        """Return the one value or line of a template from which an object gets a setting."""
-        prefix, holders = sub_chart_keys(resource.source), self._with_its_configuration(resource)
+    def _place_of_setting(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> FixPlace | None:
+        """Return the one value or line of a template from which an object gets a setting.
+
+        We try three searches in turn, and take the first that has exactly one result: values whose text holds the
+        setting, templates that write it, and values whose key is its name.
+        """
+        prefix = sub_chart_keys(resource.source)
+        holders = self._with_its_configuration(resource)
         rendered = "\n".join(self._texts_of(resource))
         candidates = {
             key: value
@@ -110,10 +132,13 @@ class FixLocator:
             for key, value in candidates.items()
             if setting.search(f"{key[-1]}: ") and re.search(_assignment(key[-1], value), rendered)
         }
-        in_templates = {place for holder in holders for place in self._in_template(values, holder, setting)}
-        in_templates = in_templates or set(self._in_helpers(values, resource, setting))
+        in_templates = {place for holder in holders for place in self._places_in_template(values, holder, setting)}
+        in_templates = in_templates or set(self._places_in_helpers(values, resource, setting))
         with_keys = {place for place in in_templates if place.key}
-        return next((one.pop() for one in (by_content, with_keys or in_templates, by_name) if len(one) == 1), None)
+        for places in (by_content, with_keys or in_templates, by_name):
+            if len(places) == 1:
+                return places.pop()
+        return None
 
     def _with_its_configuration(self, resource: Object) -> list[Object]:
         """Return an object, and for a workload also the ConfigMaps and Secrets that it uses."""
@@ -125,7 +150,7 @@ class FixLocator:
         ]
         return [resource, *filter(None, dict.fromkeys(used))]
 
-    def _holder(self, resource: Object, settings: tuple[str, ...]) -> Object:
+    def _holder_of_setting(self, resource: Object, settings: tuple[str, ...]) -> Object:
         """Return the ConfigMap or Secret that has a workload's first setting, or else the object itself."""
         for holder in self._with_its_configuration(resource) if settings else ():
             if re.search(settings[0], "\n".join(_texts(holder.data))):
@@ -139,32 +164,38 @@ class FixLocator:
             for container in workload.all_containers:
                 yield from (container.everything, *container.readable.values())
 
-    def _in_template(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
+    def _places_in_template(
+        self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]
+    ) -> Iterator[FixPlace]:
         """Yield each place of a setting in an object's template, except among objects of another kind."""
         text = self._chart_of(values, resource.source).text(_within_chart(resource.source))
         for match in setting.finditer(text):
             document = text[: match.start()].rpartition("\n---")[2] + text[match.start() :].partition("\n---")[0]
-            if {*re.findall(r"(?m)^kind: (\w+)", document)} <= {resource.kind}:
-                yield from self._at_match(values, resource.source, match)
+            kinds_in_document = set(re.findall(r"(?m)^kind: (\w+)", document))
+            if kinds_in_document <= {resource.kind}:
+                yield from self._place_of_match(values, resource.source, match)
 
-    def _in_helpers(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
+    def _places_in_helpers(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
         """Yield each place of a setting in the named templates of an object's chart."""
         chart = self._chart_of(values, resource.source)
         for name in (name for name in chart.files if name.startswith("templates/_")):
             for match in setting.finditer(chart.text(name)):
-                yield from self._at_match(values, f"{resource.chart}/{name}", match)
+                yield from self._place_of_match(values, f"{resource.chart}/{name}", match)
 
-    def _at_match(self, values: ValuePlaces, source: str, match: re.Match[str]) -> Iterator[FixPlace]:
+    def _place_of_match(self, values: ValuePlaces, source: str, match: re.Match[str]) -> Iterator[FixPlace]:
         """Yield the value that a template gives a setting, or else that line if the user can edit it."""
         before = match.string[: match.start()]
         line_so_far = before.rpartition("\n")[2]
-        if line_so_far.lstrip().startswith("#") or line_so_far.count("{{") > line_so_far.count("}}"):
+        is_comment = line_so_far.lstrip().startswith("#")
+        is_within_action = line_so_far.count("{{") > line_so_far.count("}}")
+        if is_comment or is_within_action:
             return
         if value := _VALUE_FOLLOWS.match(match.string, match.end()):
-            if values.value_of(key := _whole_key(source, value[1])) is not None:  # else `with` has changed the dot
+            key = _whole_key(source, value[1])
+            if values.value_of(key) is not None:  # otherwise a `with` block may have changed what `.Values` means
                 yield values.place_for(key)
         elif not self._chart_of(values, source).is_packed:
-            yield self._template(values, source, before.count("\n") + 1)
+            yield self._template_place(values, source, before.count("\n") + 1)
 
     def _chart_of(self, values: ValuePlaces, source: str) -> ChartFiles:
         """Return the chart or sub-chart with a template."""
@@ -175,13 +206,13 @@ class FixLocator:
             self._charts[keys] = chart
         return self._charts[keys]
 
-    def _template(self, values: ValuePlaces, source: str, line: int = 0) -> FixPlace:
+    def _template_place(self, values: ValuePlaces, source: str, line: int = 0) -> FixPlace:
         """Return a template by its path on the disk. Helm's own path has aliases instead of folders."""
         path = Path(values.source, self._chart_of(values, source).folder, _within_chart(source))
         return FixPlace(Edit.TEMPLATE, source if values.chart.is_packed else str(path), line)
 
 
-def _in_manifests(resource: Object, with_template: bool) -> Iterator[FixPlace]:
+def _places_in_manifests(resource: Object, with_template: bool) -> Iterator[FixPlace]:
     """Yield the template that has made an object, or else its place in the manifests."""
     if resource.source and with_template:
         yield FixPlace(Edit.TEMPLATE, resource.source)

@@ -41,19 +41,24 @@ def cause(line: str, source: str, values: Iterable[str]) -> str:
 
     `source` is the text of the chart's templates, and `values` are the user's values, which must not be shown.
     """
-    message = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)
+    message = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)  # `tpl` quotes a whole value
     places = TEMPLATE.findall(message)
     if not places:
         return _without_values(message, source, values)
-    (first, number), (last, _) = places[0], places[-1]
+    first, number = places[0]
+    last, _ = places[-1]
     if "error calling tpl" in message and re.search(r'function "\w+" not defined', message):
         keys = [key for key in re.findall(r"\.Values\.([\w.]+)", message) if key in source] or ["a value"]
         advice = "escape its braces as {{`...`}}"
         return f"{first}{number}: {keys[0]} goes through `tpl`, which lacks one of its functions; {advice}"
+    # The cause follows the last `executing "NAME" at` or `FILE:LINE:`.
     *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', message)
     end = _without_values(end, source, values)
-    chart, helpers_chart = (place.partition("/templates/")[0] for place in (first, last))
-    if not (helpers_chart.startswith(chart) or chart.startswith(helpers_chart) or helpers_chart.count("/charts/") < 2):
+    # Named templates are global in Helm, so a sub-chart can get the helper of an unrelated, deeper one.
+    chart = first.partition("/templates/")[0]
+    helpers_chart = last.partition("/templates/")[0]
+    are_related = helpers_chart.startswith(chart) or chart.startswith(helpers_chart)
+    if not are_related and helpers_chart.count("/charts/") >= 2:
         return f"{first}{number}: it gets the helper in {last}, which overrides its own of the same name: {end}"
     return f"{first}{number}: {end}"
 
@@ -62,12 +67,15 @@ def _without_values(line: str, source: str, values: Iterable[str]) -> str:
     """Keep Helm's own words, and those of the chart that are in no value. Leave out everything else."""
     known = (set(_words(source)) - set(_words(" ".join(values)))) | set(_HELMS_WORDS)
 
-    def shown(match: re.Match[str]) -> str:
-        expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", match[0])
+    def word_or_gap(match: re.Match[str]) -> str:
+        expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", match[0])  # as in `<.Values.db.host>:`
         is_place = _PLACE.match(line, match.start(), match.end()) or (expression and expression[1] in source)
         return match[0] if is_place or known.issuperset(_words(match[0]) or [match[0]]) else LEFT_OUT
 
-    return re.sub(rf"({re.escape(LEFT_OUT)} )+(?={re.escape(LEFT_OUT)})", "", re.sub(r"\S+", shown, line[:2000]))[:500]
+    censored = re.sub(r"\S+", word_or_gap, line[:2000])
+    gap = re.escape(LEFT_OUT)
+    with_gaps_joined = re.sub(rf"({gap} )+(?={gap})", "", censored)
+    return with_gaps_joined[:500]
 
 
 def _words(text: str) -> list[str]:

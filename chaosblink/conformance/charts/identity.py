@@ -61,8 +61,9 @@ class RanImage(NamedTuple):
 def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIdentity:
     """Render a chart and return its identity. A folder has the same one as its packaged archive.
 
-    The chart's name and version salt the digest of its files, which salts that of the values. So the shards of a run
-    agree. With the chart of a signature, the digests are made like the `signed` ones, and can be compared with them.
+    The chart's name and version salt the digest of its files, which salts that of the values. Since no salt is random,
+    parallel parts of one run get the same digests. `signed` has the digests from a signature; the new ones are then
+    made in the same way, so that the two can be compared.
     """
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
@@ -71,7 +72,8 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
         except RenderError as error:
             raise PlatformError(f"the chart does not render: {error}; check its values") from None
         described = ChartFiles.read(renderer.path).data("Chart.yaml")
-        archive, values = renderer.archive(), _values_of(renderer)
+        archive = renderer.archive()
+        values = _values_of(renderer)
     servers = [
         container
         for workload in release.workloads
@@ -79,7 +81,8 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
         for container in workload.containers
     ]
     images = sorted({text_at(container.spec, "image") for container in servers if not container.workload.operated})
-    name, version = text_at(described, "name"), text_at(described, "version")
+    name = text_at(described, "name")
+    version = text_at(described, "version")
     signed = signed or {}
     files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))
     of_values = _digest(values, signed.get("files", files), like=signed.get("values", ""))
@@ -112,7 +115,8 @@ def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]
 
 def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterable[str]) -> Iterator[str]:
     """Yield a line for each way in which a signature's chart and images are not those at hand."""
-    signed, wanted = f"{chart.get('name')} {chart.get('version')}", f"{at_hand.name} {at_hand.version}"
+    signed = f"{chart.get('name')} {chart.get('version')}"
+    wanted = f"{at_hand.name} {at_hand.version}"
     if signed != wanted:
         yield f"OTHER CHART: {wanted} is required, but the signature names {signed}"
     elif chart.get("files") != at_hand.files:
@@ -124,7 +128,7 @@ def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterab
 
 
 def _tested(identity: ChartIdentity, servers: str) -> str:
-    """Return the report's sentence about the chart, which admits it if the identity server was only our stand-in."""
+    """Return the report's sentence about the chart. It says so if our own imitation replaced the identity server."""
     chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
     return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 

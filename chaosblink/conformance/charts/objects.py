@@ -91,9 +91,14 @@ def merged(lower: Mapping[str, Any], upper: Mapping[str, Any]) -> dict[str, Any]
 def matches(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     """Return whether a selector with `matchLabels` and `matchExpressions` selects these labels."""
     for term in mappings_at(selector, "matchExpressions"):
-        key, operator = text_at(term, "key"), text_at(term, "operator")
-        has = key in labels if "Exist" in operator else labels.get(key) in [*map(as_text, list_at(term, "values"))]
-        if has == (operator in ("NotIn", "DoesNotExist")):
+        key = text_at(term, "key")
+        operator = text_at(term, "operator")
+        if "Exist" in operator:
+            has_it = key in labels
+        else:
+            has_it = labels.get(key) in [as_text(value) for value in list_at(term, "values")]
+        must_have_it = operator not in ("NotIn", "DoesNotExist")
+        if has_it != must_have_it:
             return False
     return texts_at(selector, "matchLabels").items() <= labels.items()
 
@@ -112,8 +117,10 @@ class Object:
     """Where its document begins in the manifests."""
 
     def __post_init__(self) -> None:
-        self.kind, self.name = text_at(self.data, "kind"), text_at(self.data, "metadata", "name")
-        self.spec, self.annotations = mapping_at(self.data, "spec"), texts_at(self.data, "metadata", "annotations")
+        self.kind = text_at(self.data, "kind")
+        self.name = text_at(self.data, "metadata", "name")
+        self.spec = mapping_at(self.data, "spec")
+        self.annotations = texts_at(self.data, "metadata", "annotations")
         self.written_namespace = text_at(self.data, "metadata", "namespace")
         self.group = text_at(self.data, "apiVersion").rpartition("/")[0]
         self.hooks = set(re.findall(r"[\w-]+", self.annotations.get("helm.sh/hook", "")))
@@ -151,11 +158,13 @@ def parse(content: str, name: str) -> list[Object]:
     ]
     objects: list[Object] = []
     for node, data in kubernetes_documents(content, name):
-        before = bisect_right(sources, node.start_mark.line, key=lambda mark: mark[0])
-        source = sources[before - 1][1] if before else ""
-        for one in mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]:
-            if text_at(one, "kind") and text_at(one, "apiVersion"):
-                objects.append(Object(one, source, file=name, line=node.start_mark.line + 1))
+        # A document comes from the template in the last `# Source:` comment above it.
+        comments_above = bisect_right(sources, node.start_mark.line, key=lambda mark: mark[0])
+        source = sources[comments_above - 1][1] if comments_above else ""
+        items = mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]
+        for item in items:
+            if text_at(item, "kind") and text_at(item, "apiVersion"):
+                objects.append(Object(item, source, file=name, line=node.start_mark.line + 1))
     return objects
 
 

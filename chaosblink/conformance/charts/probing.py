@@ -1,7 +1,7 @@
 """Learns which Helm values have an effect, by changing them, rendering the chart again and comparing.
 
 A render takes time, and a chart may have hundreds of values. So a whole group of values is changed at once, and split
-only if the render differs.
+only if the render differs. The rule about unused values (`values.py`) is the caller.
 """
 
 from __future__ import annotations
@@ -27,18 +27,24 @@ class Prober:
     """Compares renders with the unchanged one, except in lines that differ each time, such as random passwords."""
 
     def __init__(self, renderer: Renderer, given: dict[str, Any]) -> None:
-        self._renderer, self._given, self.renders = renderer, given, 0
+        """`given` are the user's values, to which each change is applied."""
+        self._renderer = renderer
+        self._given = given
+        self.renders = 0
         # A chart may print the time: as a date, as 14 digits, or in seconds since 1970.
         self._clock = re.compile(
             rf"\d{{4}}-\d\d-\d\d[ T]\d\d:[\d:.]+( \S+ \w+ m=\S+)?|\b(20\d{{12}}|{int(time.time()) // 10**5}\d{{5}})\b"
         )
         renderer.skip_schema()  # a changed value must not fail for its form
-        first, *others = [self._lines(one or "") for one in self._render_each([{}, {}, {}])]
-        self.is_repeatable = len(first) > 1 and all(len(one) == len(first) for one in others)
+        # Three renders without a change show which lines are random.
+        first, *others = [self._lines(manifests or "") for manifests in self._render_each([{}, {}, {}])]
+        self.is_repeatable = len(first) > 1 and all(len(lines) == len(first) for lines in others)
         """Whether equal values give renders of equal length. Otherwise, lines cannot be compared."""
-        self._length, self._objects = len(first), first.count("---")
-        same = zip(first, *others, strict=False)
-        self._stable = {index: lines[0] for index, lines in enumerate(same) if len(set(lines)) == 1}
+        self._length = len(first)
+        self._objects = first.count("---")
+        variants_by_line = enumerate(zip(first, *others, strict=False))
+        self._stable = {index: variants[0] for index, variants in variants_by_line if len(set(variants)) == 1}
+        """The lines that are the same in every render, by their index."""
 
     def _lines(self, manifests: str) -> list[str]:
         return self._clock.sub("", manifests).split("\n")
@@ -67,21 +73,25 @@ class Prober:
         render has proved its effect, and leaves its group. That does not hold if the number of objects has changed:
         then another change of the group may have turned on its template.
         """
-        idle, waiting = set[Key](), [group for group in groups if group]
-        while waiting and (left := MOST_RENDERS - self.renders) > 0:
-            tried, waiting = waiting[:left], waiting[left:]
+        without_effect: set[Key] = set()
+        waiting = [group for group in groups if group]
+        while waiting and (renders_left := MOST_RENDERS - self.renders) > 0:
+            tried = waiting[:renders_left]
+            waiting = waiting[renders_left:]
             renders = self._render_each([{key: changes[key] for key in group} for group in tried])
             for group, manifests in zip(tried, renders, strict=True):
                 if self._is_unchanged(manifests):
-                    idle.update(group)
+                    without_effect.update(group)
                 elif len(group) > 1:
-                    is_alike = manifests and manifests.split("\n").count("---") == self._objects
-                    rest = [key for key in group if not (is_alike and _shows(changes[key], manifests or ""))]
-                    if len(rest) == len(group):
-                        waiting += split(rest)
-                    elif rest:
-                        waiting.append(rest)
-        return idle, {key for group in waiting for key in group}
+                    has_same_objects = manifests and manifests.split("\n").count("---") == self._objects
+                    unproven = [
+                        key for key in group if not (has_same_objects and _shows(changes[key], manifests or ""))
+                    ]
+                    if len(unproven) == len(group):
+                        waiting += split(unproven)
+                    elif unproven:
+                        waiting.append(unproven)
+        return without_effect, {key for group in waiting for key in group}
 
     def only_together(self, changes: Mapping[Key, Any]) -> set[Key]:
         """Return the keys whose changes have no effect alone, but together, as in a template's `or`.
@@ -91,24 +101,27 @@ class Prober:
         """
         effective: list[Key] = []
         while True:
-            accumulated, before = dict[Key, Any](), len(effective)
+            accumulated: dict[Key, Any] = {}
+            known_before = len(effective)
             waiting = [[key] for key in reversed(effective)] + [[key for key in changes if key not in effective]]
             while waiting:
                 group = waiting.pop(0)
                 tried = accumulated | {key: changes[key] for key in group}
-                if not group or (self.renders < MOST_RENDERS and self._is_unchanged(self._render_each([tried])[0])):
+                may_render = self.renders < MOST_RENDERS  # at the limit, every remaining key counts as effective
+                if not group or (may_render and self._is_unchanged(self._render_each([tried])[0])):
                     accumulated = tried
                 elif len(group) > 1:
                     waiting = split(group) + waiting
                 elif group[0] not in effective:
                     effective += group
-            if len(effective) == before:
+            if len(effective) == known_before:
                 return set(effective)
 
 
 def split(keys: list[Key]) -> list[list[Key]]:
     """Divide keys at the first level on which they differ."""
-    depth = sum(1 for _ in takewhile(lambda names: len(set(names)) == 1, zip(*keys, strict=False)))
+    names_by_level = zip(*keys, strict=False)
+    depth = len(list(takewhile(lambda names: len(set(names)) == 1, names_by_level)))  # of their common beginning
     groups: dict[Key, list[Key]] = {}
     for key in keys:
         groups.setdefault(key[: depth + 1], []).append(key)

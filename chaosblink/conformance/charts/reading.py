@@ -1,7 +1,8 @@
 """The entry point of `chaosblink conformance --chart` and `--manifests`: renders, applies all rules, collects results.
 
-The result is a `ChartReading`, which `report` prints. Everywhere, `off` maps the rules that the user has turned off to
-the reasons.
+The result is a `ChartReading`, which `report` prints. A *release* is the model of the rendered objects that the rules
+examine. A rule's `question` is its heading: whether the release starts, whether it fails over, or whether its values
+have an effect. Everywhere, `off` maps the rules that the user has turned off to the reasons.
 """
 
 from __future__ import annotations
@@ -85,27 +86,28 @@ def opened(
     Within the block, the renderer's private copies exist, so the caller can install exactly what was judged. `beside`
     are objects that the caller applies before the chart. They can only remove obstacles to its start.
     """
-    empty = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
+    blank = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
-        empty = replace(empty, name=_name_of(renderer), values_from=_values_from(chart))
+        blank = replace(blank, name=_name_of(renderer), values_from=_values_from(chart))
         try:
-            rendered = objects.parse(renderer.render(), f"the render of {empty.source}")
+            rendered = objects.parse(renderer.render(), f"the render of {blank.source}")
         except RenderError as error:
             locate = FixLocator(ChartRelease([]), renderer).of_render_error
-            yield _completed(empty, [_renders.apply(error, {}, locate)]), renderer, None
+            yield _completed(blank, [_renders.apply(error, {}, locate)]), renderer, None
             return
         if not rendered:
-            raise PlatformError(f"{empty.source} renders no object; check its values")
+            raise PlatformError(f"{blank.source} renders no object; check its values")
         release = _release_of(rendered, chart.namespace)
         locator = FixLocator(release, renderer)
-        results = _judged(release, off, locator.places)
+        results = _apply_object_rules(release, off, locator.places)
         if beside:
-            together = _judged(_release_of([*rendered, *beside], chart.namespace), off, locator.places)
+            # An obstacle to the start gets the result that it has together with those objects.
+            together = _apply_object_rules(_release_of([*rendered, *beside], chart.namespace), off, locator.places)
             results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
         if with_values:
-            results += _about_values(renderer, release, locator.values, off)
-        yield _completed(empty, [_renders.apply(renderer, {}), *results], release), renderer, release
+            results += _apply_value_rules(renderer, release, locator.values, off)
+        yield _completed(blank, [_renders.apply(renderer, {}), *results], release), renderer, release
 
 
 def _is_obstacle(result: ChartResult | None) -> bool:
@@ -115,10 +117,10 @@ def _is_obstacle(result: ChartResult | None) -> bool:
 
 def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
     """Judge the manifests in a file, a folder, or with `-` the standard input."""
-    empty = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
+    blank = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
     release = _release_of(objects.read(source), namespace)
-    empty = replace(empty, name=", ".join(_charts_behind(release)), is_rendered=True)
-    return _completed(empty, _judged(release, off or {}, FixLocator(release).places), release)
+    blank = replace(blank, name=", ".join(_charts_behind(release)), is_rendered=True)
+    return _completed(blank, _apply_object_rules(release, off or {}, FixLocator(release).places), release)
 
 
 def _name_of(renderer: Renderer) -> str:
@@ -148,18 +150,19 @@ def _charts_behind(release: ChartRelease) -> list[str]:
 def rules_off(file: Path) -> dict[str, str]:
     """Return the reasons under a file's key `rules_off`. It may be a platform file, with rules for live servers."""
     off = objects.texts_at(read_yaml(file), RULES_OFF)
-    if not off or not all(len(reason.split()) > 1 for reason in off.values()):
+    has_reasons = all(len(reason.split()) > 1 for reason in off.values())
+    if not off or not has_reasons:
         raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
     known = [rule.name for rule in every_rule()]
     known += [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
     for name in off:
-        if name.partition("/")[0] not in known:
+        if name.partition("/")[0] not in known:  # a setting's name may follow the slash
             hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
             raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
     return off
 
 
-def _about_values(
+def _apply_value_rules(
     renderer: Renderer, release: ChartRelease, places: ValuePlaces | None, off: Mapping[str, str]
 ) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
@@ -180,9 +183,12 @@ def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
     return release
 
 
-def _judged(release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None) -> list[ChartResult | None]:
+def _apply_object_rules(
+    release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None
+) -> list[ChartResult | None]:
     """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    return [rule.apply(release, off, locate) for rule in every_rule()[1:] if rule.question != VALUES]
+    rules = [rule for rule in every_rule() if rule is not _renders and rule.question != VALUES]
+    return [rule.apply(release, off, locate) for rule in rules]
 
 
 def _options(chart: Chart) -> str:
@@ -199,18 +205,19 @@ def _options(chart: Chart) -> str:
 
 def _empty_reading(source: str, options: str) -> ChartReading:
     """Return a reading without results, whose clock starts now."""
-    return ChartReading([], [], options, datetime.datetime.now().astimezone(), 0, cluster=source, source=source)
+    began = datetime.datetime.now().astimezone()
+    return ChartReading(results=[], servers=[], options=options, began=began, seconds=0, cluster=source, source=source)
 
 
 def _completed(
-    empty: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None
+    blank: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None
 ) -> ChartReading:
     """Return an empty reading filled with its results, its servers and the time that it took."""
     workloads = list(dict.fromkeys(container.workload for container in release.servers)) if release else []
     return replace(
-        empty,
+        blank,
         results=[result for result in results if result],
         servers=[str(workload) for workload in workloads],
         proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_of, workloads)))),
-        seconds=(datetime.datetime.now().astimezone() - empty.began).total_seconds(),
+        seconds=(datetime.datetime.now().astimezone() - blank.began).total_seconds(),
     )

@@ -44,7 +44,7 @@ def _decoded(encoded: str) -> str:
 
 
 def sources_in(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
-    """Return the kind and the reference of each Secret or ConfigMap under `secretSUFFIX` or `configMapSUFFIX`."""
+    """Return the kind and the source under `secretSUFFIX` or `configMapSUFFIX`, as in `secretKeyRef`."""
     both = (SECRET, mapping_at(data, f"secret{suffix}")), (CONFIG_MAP, mapping_at(data, f"configMap{suffix}"))
     return [(kind, source) for kind, source in both if source]
 

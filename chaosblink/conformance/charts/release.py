@@ -63,14 +63,16 @@ class Value(NamedTuple):
     """Where it comes from, in words that are safe to print."""
 
 
+def _is_test(resource: Object) -> bool:
+    return bool(resource.hooks) and all("test" in hook for hook in resource.hooks)
+
+
 class Release:
     """The objects of one or more Helm releases, without their tests."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
-        self.objects = [
-            resource for resource in objects if not resource.hooks or any("test" not in hook for hook in resource.hooks)
-        ]
-        self._place(namespace)
+        self.objects = [resource for resource in objects if not _is_test(resource)]
+        self._assign_namespaces(namespace)
         self._by_kind: dict[str, list[Object]] = defaultdict(list)
         for resource in self.objects:
             self._by_kind[resource.kind].append(resource)
@@ -79,7 +81,7 @@ class Release:
         self.namespaces = {resource.namespace for resource in self.objects}
         self.namespaces |= {created.name for created in self.every("Namespace")}
 
-    def _place(self, namespace: str) -> None:
+    def _assign_namespaces(self, namespace: str) -> None:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
         named: dict[str, Counter[str]] = defaultdict(Counter)
         for resource in (resource for resource in self.objects if resource.written_namespace):
@@ -147,10 +149,14 @@ class Workload:
     """The pods of one template."""
 
     def __init__(self, release: Release, owner: Object) -> None:
-        self.release, self.object, self.name, self.namespace = release, owner, owner.name, owner.namespace
+        self.release = release
+        self.object = owner
+        self.name = owner.name
+        self.namespace = owner.namespace
         spec = mapping_at(owner.spec, "jobTemplate", "spec") or owner.spec
         template = owner.data if owner.kind == "Pod" else mapping_at(spec, "template")
-        self.spec, self.labels = mapping_at(template, "spec"), texts_at(template, "metadata", "labels")
+        self.spec = mapping_at(template, "spec")
+        self.labels = texts_at(template, "metadata", "labels")
         self.annotations = texts_at(template, "metadata", "annotations")
         self.is_job = owner.kind.endswith("Job") or bool(owner.hooks and owner.kind == "Pod")
         self.operated = mapping_at(owner.data, "operated")
@@ -187,13 +193,12 @@ class Workload:
         wanted = list(texts_at(selector, "matchLabels").items())
         for term in mappings_at(selector, "matchExpressions"):
             if "Not" not in text_at(term, "operator"):
-                wanted += [
-                    (text_at(term, "key"), as_text(one)) for one in list_at(term, "values") or [f"{self.name}-0"]
-                ]
+                values = list_at(term, "values") or [f"{self.name}-0"]  # for `Exists`, any value will do
+                wanted += [(text_at(term, "key"), as_text(value)) for value in values]
         may_lead = any(key in self.labels for key, _ in wanted) or any(container.kind for container in self.containers)
         roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
-        added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
-        return matches(selector, (roles if may_lead else {}) | added | self.labels)
+        from_controller = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
+        return matches(selector, (roles if may_lead else {}) | from_controller | self.labels)
 
     def _gets_from_controller(self, key: str, value: str) -> bool:
         if key == "statefulset.kubernetes.io/pod-name":
@@ -241,13 +246,15 @@ class Container:
     spec: dict[str, Any]
 
     def __post_init__(self) -> None:
-        self.name, self.image = text_at(self.spec, "name"), image_name(text_at(self.spec, "image"))
+        self.name = text_at(self.spec, "name")
+        self.image = image_name(text_at(self.spec, "image"))
         self.words = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
         self.ports = {int_at(port, "containerPort"): text_at(port, "name") for port in mappings_at(self.spec, "ports")}
         self.mounts = {
             text_at(mount, "mountPath").rstrip("/"): mount for mount in mappings_at(self.spec, "volumeMounts")
         }
         self.is_in_front = bool(PROXY_OR_EXPORTER.search(f"{self.name} {self.image}"))
+        """Whether it is a proxy or an exporter, which only stands in front of a server."""
 
     def __str__(self) -> str:
         return str(self.workload)
@@ -256,9 +263,11 @@ class Container:
     def kind(self) -> str:
         """The kind of server that it runs; empty if none. A port or an image alone is not enough."""
         command = " ".join(self.words)
-        if self.is_in_front or "agent" in self.name or not (guessed := server_kind(self.image, command, ())):
+        if self.is_in_front or "agent" in self.name:
             return ""
-        known = known_signs()
+        if not (guessed := server_kind(self.image, command, ())):
+            return ""
+        known = known_signs()  # by kind, its usual ports and commands
         for kind, signs in known.items():  # a known port confirms the guess from image and command, or corrects it
             if set(signs.ports) & self.ports.keys() or set(signs.port_names) & set(self.ports.values()):
                 return guessed if set(known[guessed].ports) & self.ports.keys() else kind
@@ -286,21 +295,21 @@ class Container:
     def variables(self) -> dict[str, Value]:
         """Its environment, by name."""
         environment: dict[str, Value] = {}
-        for source_of in mappings_at(self.spec, "envFrom"):
-            for kind, source in sources_in(source_of, "Ref"):
+        for entry in mappings_at(self.spec, "envFrom"):
+            for kind, source in sources_in(entry, "Ref"):
                 keys = self._content(kind, source) or {}
-                environment |= {text_at(source_of, "prefix") + key: self._value(kind, source, key) for key in keys}
-        for source_of in mappings_at(self.spec, "env"):
-            name = text_at(source_of, "name")
-            known: str | None
-            if text_at(source_of, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"):
-                known = self.workload.namespace
-            elif source_of.get("valueFrom"):
-                known = None
+                environment |= {text_at(entry, "prefix") + key: self._value(kind, source, key) for key in keys}
+        for entry in mappings_at(self.spec, "env"):
+            name = text_at(entry, "name")
+            text: str | None
+            if text_at(entry, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"):
+                text = self.workload.namespace
+            elif entry.get("valueFrom"):
+                text = None
             else:
-                known = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, environment), text_at(source_of, "value"))
-            environment[name] = Value(known, f"the variable {name}")
-            for kind, source in sources_in(mapping_at(source_of, "valueFrom"), "KeyRef"):
+                text = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, environment), text_at(entry, "value"))
+            environment[name] = Value(text, f"the variable {name}")
+            for kind, source in sources_in(mapping_at(entry, "valueFrom"), "KeyRef"):
                 environment[name] = self._value(kind, source, text_at(source, "key"))
         return environment
 
@@ -313,14 +322,15 @@ class Container:
         """Its files from ConfigMaps and Secrets, by path."""
         by_path = {}
         for path, mount in self.mounts.items():
-            part = text_at(mount, "subPath")
+            sub_path = text_at(mount, "subPath")
             for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
-                chosen = {text_at(item, "path"): text_at(item, "key") for item in mappings_at(source, "items")}
+                items = {text_at(item, "path"): text_at(item, "key") for item in mappings_at(source, "items")}
                 content = self._content(kind, source)
-                keys = chosen or {key: key for key in ([part] if part and content is None else content or ())}
-                for name, key in keys.items():
-                    if part in ("", name):
-                        by_path[path if part else f"{path}/{name}"] = self._value(kind, source, key)
+                only_known_by_mount = sub_path and content is None
+                keys_by_file = items or {key: key for key in ([sub_path] if only_known_by_mount else content or ())}
+                for name, key in keys_by_file.items():
+                    if sub_path in ("", name):
+                        by_path[path if sub_path else f"{path}/{name}"] = self._value(kind, source, key)
         return by_path
 
     @cached_property

@@ -71,19 +71,20 @@ def program() -> str:
     """Return the user's Helm 3 or 4, or else the pinned one, which is fetched once."""
     if installed := find(lambda major: major in (3, 4)):
         return installed
-    kept = cached_program()
-    print(f"fetching Helm {PINNED} into {kept.parent}", file=sys.stderr)
+    cached = cached_program()
+    print(f"fetching Helm {PINNED} into {cached.parent}", file=sys.stderr)
     try:
-        kept.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-            (_from_conda_forge(Path(folder)) or _downloaded(Path(folder))).replace(kept)
+        cached.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=cached.parent) as folder:
+            fetched = _install_from_conda_forge(Path(folder)) or _download_helm(Path(folder))
+            fetched.replace(cached)
     except (OSError, tarfile.TarError, KeyError) as error:
         why = f"Helm is not installed, and cannot be fetched: {one_line(error)}"
         raise PlatformError(f"{why}; put Helm 3 or 4 on PATH (helm.sh/docs/intro/install)") from None
-    return str(kept)
+    return str(cached)
 
 
-def _from_conda_forge(folder: Path) -> Path | None:
+def _install_from_conda_forge(folder: Path) -> Path | None:
     if not (micromamba := shutil.which("micromamba")):
         return None
     options = ["--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel=conda-forge"]
@@ -91,7 +92,7 @@ def _from_conda_forge(folder: Path) -> Path | None:
     return made if (made := folder / "conda" / "bin" / "helm").exists() else None
 
 
-def _downloaded(folder: Path) -> Path:
+def _download_helm(folder: Path) -> Path:
     import requests
 
     machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -111,31 +112,34 @@ class Renderer:
     """Renders one chart as often as needed. `folder` is private, and holds every copy."""
 
     def __init__(self, chart: Chart, folder: Path) -> None:
-        self.chart, self._folder = chart, folder
+        self.chart = chart
+        self._folder = folder
         self.texts = {name: limited_text(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
         """The text of each values file. A pipe can be read only once, so Helm gets copies."""
         self.given: dict[str, Any] = {}
         """The values of these files together."""
-        self._files = [f"--values={self._copy(index, name)}" for index, name in enumerate(chart.files)]
-        self._helm, self._options = program(), list[str]()
+        self._files = [f"--values={self._add_values_file(index, name)}" for index, name in enumerate(chart.files)]
+        self._helm = program()
+        self._options: list[str] = []
         self.path = self._local_chart()
         """The chart on this machine."""
         self.skipped_schema = False
         """Whether the values were not checked, because the chart's schema refers to a URL that does not answer."""
 
-    def _copy(self, index: int, name: str) -> str:
+    def _add_values_file(self, index: int, name: str) -> str:
         """Add a values file to `given`, and return the path of a private copy."""
         for _, data in kubernetes_documents(self.texts[name], name):
             if not isinstance(data, dict | None):
                 raise PlatformError(f"{name} is no values file: it must be a mapping, as in `replicas: 3`")
             self.given = merged(self.given, data or {})
-        write_private(copy := self._folder / f"values-{index}.yaml", self.texts[name].encode())
+        copy = self._folder / f"values-{index}.yaml"
+        write_private(copy, self.texts[name].encode())
         return str(copy)
 
     def _run(self, *words: str | Path, given: str = "", **variables: str) -> Result:
         return call_briefly([self._helm, *words], given, **variables)
 
-    def _must(self, advice: str, *words: str | Path, **variables: str) -> None:
+    def _run_or_raise(self, advice: str, *words: str | Path, **variables: str) -> None:
         """Run a command that gets no values; PlatformError with the advice if it fails."""
         if (done := self._run(*words, **variables)).returncode:
             raise PlatformError(f"{without_secrets(helm_errors.reason(done.stderr))[:500]}; {advice}")
@@ -148,21 +152,22 @@ class Renderer:
             return path.absolute()
         if self.chart.source.startswith((".", "/", "-")) or "/" not in self.chart.source:
             raise PlatformError(f"there is no chart {path}; name a folder, an archive, a URL or REPOSITORY/NAME")
-        (pulled := self._folder / "pulled").mkdir()
+        pulled = self._folder / "pulled"
+        pulled.mkdir()
         options = f"--destination={pulled}", f"--version={self.chart.chart_version}"
-        self._must("check the chart's name and version", "pull", self.chart.source, *options)
+        self._run_or_raise("check the chart's name and version", "pull", self.chart.source, *options)
         return next(pulled.glob("*.tgz"))
 
     def render(self) -> str:
         """Return the manifests; RenderError if the templates fail, and PlatformError if the chart is out of reach."""
-        done = self._template(*self._settings())
+        done = self._template(*self._set_options())
         if done.returncode and "missing in charts/" in done.stderr and self.path.is_dir():
             self._build_dependencies()
-            done = self._template(*self._settings())
+            done = self._template(*self._set_options())
         if done.returncode and re.search(r'(?s)schema.*(failing loading|Get) "https?://', done.stderr):
             self.skipped_schema = True
             self.skip_schema()
-            done = self._template(*self._settings())
+            done = self._template(*self._set_options())
         if done.returncode:
             raise self._failure(done.stderr)
         return done.stdout
@@ -171,7 +176,7 @@ class Renderer:
         """Return the chart as Helm packages it: without ignored files, and with its sub-charts unpacked."""
         if self.path.is_file():
             return self.path.read_bytes()
-        self._must("try `helm package`", "package", f"--destination={self._folder / 'packed'}", self.path)
+        self._run_or_raise("try `helm package`", "package", f"--destination={self._folder / 'packed'}", self.path)
         return next((self._folder / "packed").glob("*.tgz")).read_bytes()
 
     def skip_schema(self) -> None:
@@ -186,30 +191,35 @@ class Renderer:
 
     def as_helm_reads(self) -> dict[str, Any]:
         """Return the user's values with those of `--set`."""
-        return merged(self.given, self.printed_values()) if self._settings() else self.given
+        return merged(self.given, self.printed_values()) if self._set_options() else self.given
 
     def printed_values(self) -> dict[str, Any]:
-        """Return the user's values from a chart that only prints them. Some versions of Helm leave out a null."""
-        (echo := self._folder / "echo" / "templates").mkdir(parents=True, exist_ok=True)
+        """Return the user's values as Helm has parsed them, by rendering a chart that only prints them.
+
+        Some versions of Helm leave out a null.
+        """
+        echo = self._folder / "echo" / "templates"
+        echo.mkdir(parents=True, exist_ok=True)
         (echo.parent / "Chart.yaml").write_text("apiVersion: v2\nname: echo\nversion: 1.0.0\n")
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
-        if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
+        if (done := self._run("template", echo.parent, *self._files, *self._set_options())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
         return mapping_at(kubernetes_documents(done.stdout, "the values")[0][1], "all")
 
     def pinned(self) -> Chart:
         """Return the rendered chart as local files that can be read again while `folder` exists."""
-        return replace(self.chart, source=str(self.path), files=tuple(one.partition("=")[2] for one in self._files))
+        copies = tuple(option.removeprefix("--values=") for option in self._files)
+        return replace(self.chart, source=str(self.path), files=copies)
 
     def installation(self) -> list[str]:
         """Return the arguments with which `helm install` gets the rendered chart."""
-        return [*self._options, *self._files, *self._settings(), self.chart.release, str(self.path)]
+        return [*self._options, *self._files, *self._set_options(), self.chart.release, str(self.path)]
 
     def with_definitions(self) -> str:
         """Return the manifests with those in the folders `crds`. Helm 3's `show crds` does not separate its files."""
-        return self._template("--include-crds", *self._settings()).stdout
+        return self._template("--include-crds", *self._set_options()).stdout
 
-    def _settings(self) -> list[str]:
+    def _set_options(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
     def _template(self, *more: str, given: str = "") -> Result:
@@ -219,29 +229,28 @@ class Renderer:
 
     def _build_dependencies(self) -> None:
         """Continue with a copy that has its dependencies. The user's list of repositories stays as it is."""
-        original, copy = self.path, self._folder.joinpath(*["copy", "of", "the", "users", "own", "chart"])
+        original = self.path
         # The copy lies so deep that a dependency at `file://../..` can be copied to its place within our folder.
+        copy = self._folder / "copy/of/the/users/own/chart"
         ignore = shutil.ignore_patterns(".git")
         shutil.copytree(original, copy, ignore=ignore, ignore_dangling_symlinks=True)
         users_list = Path(self._run("env", "HELM_REPOSITORY_CONFIG").stdout.strip())
-        write_private(
-            own_list := self._folder / "repositories.yaml", users_list.read_bytes() if users_list.is_file() else b""
-        )
+        own_list = self._folder / "repositories.yaml"
+        write_private(own_list, users_list.read_bytes() if users_list.is_file() else b"")
         variables = {"HELM_REPOSITORY_CONFIG": str(own_list), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
         advice = "run `helm dependency build` where its repositories can be reached"
         metadata = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
-        for index, url in enumerate(
-            dict.fromkeys(text_at(one, "repository") for one in mappings_at(metadata, "dependencies"))
-        ):
+        repositories = dict.fromkeys(text_at(each, "repository") for each in mappings_at(metadata, "dependencies"))
+        for index, url in enumerate(repositories):
             relative = url.removeprefix("file://")
             place = Path(os.path.normpath(copy / relative))
             if url.startswith("http") and url.rstrip("/") not in own_list.read_text():
-                self._must(advice, "repo", "add", f"chaosblink-{index}", url, **variables)
-            elif relative != url and place.is_relative_to(self._folder) and (original / relative).is_dir():
+                self._run_or_raise(advice, "repo", "add", f"chaosblink-{index}", url, **variables)
+            elif url.startswith("file://") and place.is_relative_to(self._folder) and (original / relative).is_dir():
                 shutil.copytree(original / relative, place, ignore=ignore, dirs_exist_ok=True)
         for folder, _, _ in os.walk(self._folder):
             Path(folder).chmod(0o700)  # a read-only chart has a read-only copy
-        self._must(advice, "dependency", "build", copy, **variables)
+        self._run_or_raise(advice, "dependency", "build", copy, **variables)
         self.path = copy
 
     def _failure(self, errors: str) -> Exception:
@@ -254,11 +263,14 @@ class Renderer:
         if line.startswith("chart requires kubeVersion"):
             return RenderError(line[:500])
         given = list(flattened(self.given))
+        # The key and the value of each `--set`, which may have several with commas between them.
         settings = re.findall("([^,=]+=)?([^,]*)", ",".join(self.chart.settings + self.chart.strings))
         values = [as_text(value) for _, value in given] + [value for _, value in settings]
         if helm_errors.TEMPLATE.search(line) or "specifications of the schema" in line:
             keys = [".".join(key) for key, _ in given] + [key for key, _ in settings]
             return RenderError(helm_errors.cause(line, " ".join([ChartFiles.read(self.path).wording, *keys]), values))
-        copy = re.match(r"failed to parse .*?values-(\d+)\.yaml: (.*)", line)
-        name, line = (self.chart.files[int(copy[1])], copy[2]) if copy else (self.chart.source, line)
+        name = self.chart.source
+        if in_copy := re.match(r"failed to parse .*?values-(\d+)\.yaml: (.*)", line):
+            name = self.chart.files[int(in_copy[1])]  # the user's name for that file
+            line = in_copy[2]
         return PlatformError(f"Helm cannot read {name}: {helm_errors.cause(line, '', values)}; try `helm template`")

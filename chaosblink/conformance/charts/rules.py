@@ -2,7 +2,8 @@
 
 A chart rule predicts from rendered manifests whether a release will start and fail over. It is a function with
 `@chart_rule` that gets the `ChartRelease`. It yields `HOLDS`, a `Violation` or `Undecided` for each thing that it
-examines, and `ChartRule.apply` sums these up.
+examines, and `ChartRule.apply` sums these up. A container's `kind` is the server that it runs. An *experiment* is a
+fault on a real cluster that would prove a violation.
 
 A product registers a module under the entry point `chaosblink.chart_rules`. That has its rules and a `CHART_SUPPORT`.
 """
@@ -79,7 +80,7 @@ class ChartSupport:
     repairs: Callable[[Workload], Mapping[str, Values]] = lambda _pods: {}
     """If a workload comes from a chart that the product knows, returns Helm values that fix it, by repair's name."""
     operated: Callable[[Object], list[dict[str, Any]]] = lambda _object: []
-    """Returns stand-ins for the objects that an operator makes from its own."""
+    """Returns simplified manifests of the objects that an operator would create for a custom resource."""
     peer_ports: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
     need_a_majority: tuple[str, ...] = ()
@@ -89,7 +90,7 @@ class ChartSupport:
 
 
 class ChartRelease(Release):
-    """A release, with the products' knowledge about it, and with stand-ins for the objects that operators make."""
+    """A release, with the products' knowledge about it, and with the objects that its operators would create."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
@@ -111,10 +112,10 @@ class ChartRelease(Release):
 
     def repair(self, workload: Workload, name: str) -> Values | None:
         """Return the Helm values of a named repair for a workload; None unless it comes from a chart that we know."""
-        return next(
-            (workload.values(found) for support in self.products if (found := support.repairs(workload).get(name))),
-            None,
-        )
+        for support in self.products:
+            if values := support.repairs(workload).get(name):
+                return workload.values(values)
+        return None
 
 
 @dataclass(frozen=True)
@@ -123,6 +124,7 @@ class ChartRule:
 
     name: str
     question: str
+    """The heading under which the output groups it."""
     title: str
     effect: str
     fix: str
@@ -132,8 +134,9 @@ class ChartRule:
     usual_key: str = ""
 
     def apply(self, subject: Any, off: Mapping[str, str], locate: Locate | None = None) -> ChartResult | None:
-        """Return its result, or None if it has nothing to look at."""
-        head = self.name, self.name.partition("-")[0], self.question, self.title
+        """Return its result, or None if it has nothing to look at. `off` has the reasons for rules that are off."""
+        component = self.name.partition("-")[0]
+        head = self.name, component, self.question, self.title
         if self.name in off:
             return ChartResult(*head, OFF, off[self.name])
         try:
@@ -142,17 +145,18 @@ class ChartRule:
             return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
         violations = [one for one in yielded if isinstance(one, Violation)]
         unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
-        findings, values = _distinct(violation.why for violation in violations), Values()
+        findings = _distinct(violation.why for violation in violations)
+        values: Values = {}
         for violation in violations:
             values = merged(values, violation.values or {})
+        leader_kills = (leader_kill_of(violation.about) for violation in violations if violation.about)
         result = ChartResult(
             *head,
-            FAIL if violations else NOT_CHECKED if unknown else PASS,
-            "; ".join(findings or unknown),
-            self.effect if violations else "",
-            "; ".join(_distinct(violation.fix or self.fix for violation in violations)),
-            self.experiment
-            or next(filter(None, (leader_kill_of(violation.about) for violation in violations if violation.about)), ""),
+            status=FAIL if violations else NOT_CHECKED if unknown else PASS,
+            why="; ".join(findings or unknown),
+            effect=self.effect if violations else "",
+            fix="; ".join(_distinct(violation.fix or self.fix for violation in violations)),
+            experiment=self.experiment or next(filter(None, leader_kills), ""),
             findings=findings,
             has_gaps=bool(unknown),
             unexamined=_distinct(one.what for one in yielded if isinstance(one, Unexamined)),

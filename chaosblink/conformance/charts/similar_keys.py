@@ -27,9 +27,11 @@ def likeness(written: Key, candidate: Key, is_open: bool) -> float:
 
     A candidate `is_open` if it is a mapping without defaults, such as `resources`.
     """
-    name, other_name = written[-1].lower(), candidate[-1].lower()
-    is_below = candidate[: len(written) - 1] == written[:-1]
+    name = written[-1].lower()
+    other_name = candidate[-1].lower()
+    is_below = candidate[: len(written) - 1] == written[:-1]  # it lies below the written key's parent
     are_long = min(len(name), len(other_name)) > 5
+    # One name contains the other, as with `replicas` and `replicaCount`.
     overlaps = is_below and are_long and (name.endswith(other_name) or name[:-1] in other_name)
     spelling = SequenceMatcher(None, name, other_name)
     if not overlaps and (spelling.real_quick_ratio() < _ALIKE or spelling.ratio() < _ALIKE):
@@ -41,7 +43,8 @@ def likeness(written: Key, candidate: Key, is_open: bool) -> float:
     if is_common and not has_same_parent and not is_below:
         return 0
 
-    shared_parents, other_parents = set(written[:-1]) & set(candidate[:-1]), set(candidate[:-1]) - set(written[:-1])
+    shared_parents = set(written[:-1]) & set(candidate[:-1])
+    other_parents = set(candidate[:-1]) - set(written[:-1])
     if len(other_parents) > _MOST_OTHER_PARENTS:
         return 0
     # The 3 keeps the score above 0. A wrong parent weighs slightly more than a right one.

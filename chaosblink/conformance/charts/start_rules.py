@@ -1,8 +1,12 @@
 """The chart rules that predict for any product whether its pods will start.
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, and a `Violation`
-for a problem. An object that is missing may also come from outside the chart. Unless the chart was clearly meant to
-make it, a rule only lists it as `Expected`.
+They read a chart's rendered manifests (a *release*), without a cluster. Each yields `HOLDS` (None) for a thing that it
+has examined, and a `Violation` for a problem; its `settings` are patterns that locate the cause in the chart. An object
+that is missing may also come from outside the chart. Unless the chart was clearly meant to make it, a rule only lists
+it as `Expected`.
+
+`release.servers` are the containers whose `kind` of server we recognize. `release.custom` are the custom resources, and
+`release.foreign` those of them whose operator we do not know.
 """
 
 from __future__ import annotations
@@ -53,7 +57,8 @@ def workloads(release: ChartRelease) -> ChartFindings:
                     f"{names_of(servers)} has zero replicas", "raise the number of replicas", settings=(REPLICAS,)
                 )
     for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
-        if leader_kill_of(workload) and (claim := _shared_claim(workload)):
+        has_a_leader = bool(leader_kill_of(workload))
+        if has_a_leader and (claim := _shared_claim(workload)):
             why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
             yield Violation(
                 why, "give each server its own claim, with `volumeClaimTemplates`", settings=("claimName:",)
@@ -62,16 +67,17 @@ def workloads(release: ChartRelease) -> ChartFindings:
 
 def _shared_claim(workload: Workload) -> str:
     """Return the claim on which all pods would use the same folder for their data."""
-    mounts = [
-        one
-        for container in workload.containers
-        if container.kind
-        for one in container.mounts.values()
-        if "subPathExpr" not in one
+    if mappings_at(workload.object.spec, "volumeClaimTemplates"):
+        return ""
+    mounts = [mount for container in workload.containers if container.kind for mount in container.mounts.values()]
+    data_volumes = [
+        text_at(mount, "name")
+        for mount in mounts
+        if "subPathExpr" not in mount  # that can give each pod a folder of its own
+        and "data" in text_at(mount, "name") + text_at(mount, "mountPath")
     ]
-    names = [text_at(one, "name") for one in mounts if "data" in text_at(one, "name") + text_at(one, "mountPath")]
-    claims = [text_at(workload.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
-    return claims[0] if claims and all(claims) and not mappings_at(workload.object.spec, "volumeClaimTemplates") else ""
+    claims = [text_at(workload.volumes, name, "persistentVolumeClaim", "claimName") for name in data_volumes]
+    return claims[0] if claims and all(claims) else ""
 
 
 @chart_rule(
@@ -119,10 +125,12 @@ def references(release: ChartRelease) -> ChartFindings:
                 )
             continue
         unused = [resource for resource in release.every(kind) if (kind, resource.namespace, resource.name) not in used]
-        yield _absent(release, workload, Reference(kind, name), unused)
+        yield _judge_missing_object(release, workload, Reference(kind, name), unused)
 
 
-def _absent(release: ChartRelease, workload: Workload, needed: Reference, unused: list[Object]) -> Violation | Expected:
+def _judge_missing_object(
+    release: ChartRelease, workload: Workload, needed: Reference, unused: list[Object]
+) -> Violation | Expected:
     """Judge a missing object. It is a violation if an `unused` one has a similar name, or is in another namespace."""
     kind, name, _ = needed
     expected = Expected(f"the {kind} {name} in {workload.namespace}")
@@ -133,15 +141,16 @@ def _absent(release: ChartRelease, workload: Workload, needed: Reference, unused
         if other.name == name and not any(map(_COPIED.search, other.annotations)):
             why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
             return Violation(why, "make the object in the pods' namespace", at=other, settings=("namespace:",))
-    near = [resource.name for resource in unused if resource.namespace == workload.namespace]
-    alike = [one for one in near if one.endswith(f"-{name}")]
-    if alike := alike or (get_close_matches(name, near, 1, 0.9) if kind == CONFIG_MAP else []):
+    neighbours = [resource.name for resource in unused if resource.namespace == workload.namespace]
+    alike = [other for other in neighbours if other.endswith(f"-{name}")]  # only a prefix is missing
+    if not alike and kind == CONFIG_MAP:
+        alike = get_close_matches(name, neighbours, n=1, cutoff=0.9)
+    if alike:
         return Violation(
             f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}", settings=(whole_name(name),)
         )
-    if kind == CONFIG_MAP and re.fullmatch(
-        rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name
-    ):
+    is_named_after_workload = re.fullmatch(rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name)
+    if kind == CONFIG_MAP and is_named_after_workload:
         return Violation(f"{workload} needs the {kind} {name}, which is not rendered", settings=(whole_name(name),))
     return expected
 
@@ -157,24 +166,20 @@ def services(release: ChartRelease) -> ChartFindings:
     used = [(workload, address) for workload, addresses in release.addresses.items() for address in addresses]
     mistyped = {(address.service, address.namespace) for _, address in used if intended_service(release, address)}
     for workload, address in used:
-        yield _unreachable(release, workload, address)
+        yield _judge_address(release, workload, address)
         if address.kind and not address.found_in(release) and (address.service, address.namespace) not in mistyped:
             yield Expected(f"the Service {address.service} in {address.namespace}")
-    for workload in dict.fromkeys(
-        container.workload for container in release.servers if container.workload.replicas > 1
-    ):
+    replicated = dict.fromkeys(container.workload for container in release.servers if container.workload.replicas > 1)
+    for workload in replicated:
         name = text_at(workload.object.spec, "serviceName")
-        if (
-            name
-            and f".{name}" in workload.containers[0].everything
-            and not release.find("Service", workload.namespace, name)
-        ):
+        uses_pod_names = name and f".{name}" in workload.containers[0].everything
+        if uses_pod_names and not release.find("Service", workload.namespace, name):
             yield Violation(
                 f"{workload} lacks the Service {name}, which gives its pods their names", "add that Service"
             )
 
 
-def _unreachable(release: ChartRelease, workload: Workload, address: Address) -> Violation | None:
+def _judge_address(release: ChartRelease, workload: Workload, address: Address) -> Violation | None:
     """Return a violation if an address leads to no Service, to no pod, or to a port that its Service lacks."""
     connects = f"{workload} connects to {address} ({address.key})"
     if meant := intended_service(release, address):
@@ -185,16 +190,10 @@ def _unreachable(release: ChartRelease, workload: Workload, address: Address) ->
     if not (service := address.found_in(release)):
         return HOLDS
     if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
-        return (
-            HOLDS
-            if release.custom
-            else Violation(
-                f"{connects}, which selects no pod",
-                "correct the Service's selector",
-                at=service,
-                settings=("selector:",),
-            )
-        )
+        if release.custom:  # an operator may create its pods
+            return HOLDS
+        why = f"{connects}, which selects no pod"
+        return Violation(why, "correct the Service's selector", at=service, settings=("selector:",))
     ports = [int_at(one, "port") for one in mappings_at(service.spec, "ports")]
     is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
     if address.port and ports and address.port not in ports and not is_only_a_name:
@@ -207,17 +206,17 @@ def _unreachable(release: ChartRelease, workload: Workload, address: Address) ->
 
 def intended_service(release: ChartRelease, address: Address) -> Object | None:
     """Return the Service that a mistyped address was meant for; None if it is right, or may lie in another release."""
-    if address.found_in(release) or any(
-        address.service.startswith(resource.name) for resource in release.foreign if resource.name
-    ):
+    if address.found_in(release):
         return None
-    if any(
-        f"'name': '{address.service}'" in str(resource.spec) for resource in release.custom
-    ):  # an operator is asked for it
+    # An operator may create it, if it is named after a custom resource, or if one names it.
+    if any(address.service.startswith(resource.name) for resource in release.foreign if resource.name):
+        return None
+    if any(f"'name': '{address.service}'" in str(resource.spec) for resource in release.custom):
         return None
     meant = nearest_service(release, address)
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)
-    return meant if is_ours and (address.kind or address.scheme or address.port) else None
+    is_surely_an_address = address.kind or address.scheme or address.port
+    return meant if is_ours and is_surely_an_address else None
 
 
 @chart_rule(
@@ -229,9 +228,9 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     settings=(r"helm\.sh/hook(?!-)",),
 )
 def hooks(release: ChartRelease) -> ChartFindings:
-    for workload in (
-        workload for workload in release.workloads if workload.is_job and _PRE_INSTALL in workload.object.hooks
-    ):
+    for workload in release.workloads:
+        if not (workload.is_job and _PRE_INSTALL in workload.object.hooks):
+            continue
         yield HOLDS
         needed = [release.find(kind, workload.namespace, name) for kind, name, _ in workload.references()]
         needed += [
@@ -241,9 +240,9 @@ def hooks(release: ChartRelease) -> ChartFindings:
             for behind in release.behind(service)
         ]
         late = [resource for resource in dict.fromkeys(needed) if resource and comes_after(resource, workload.object)]
-        if names := [
-            f"the {resource.data.get('operated', resource.data)['kind']} {resource.name}" for resource in late
-        ]:
+        if late:
+            # For the pods of an operator, name its custom resource.
+            names = [f"the {resource.data.get('operated', resource.data)['kind']} {resource.name}" for resource in late]
             why = f"the {_PRE_INSTALL} hook {workload} needs {' and '.join(names)}, which Helm installs later"
             only_servers = all(resource.kind not in (SECRET, CONFIG_MAP) for resource in late)
             yield Violation(why, values=release.repair(workload, "chart-hooks") if only_servers else None)

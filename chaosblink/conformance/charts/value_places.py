@@ -1,4 +1,8 @@
-"""Knows in which file and on which line each Helm value is set, and where a new one would take effect."""
+"""Knows in which file and on which line each Helm value is set, and where a new one would take effect.
+
+The output of the chart rules uses this to say where a fix belongs (`FixPlace`). A `Key` is the path of a value, such as
+`("db", "replicaCount")`. A *packed* chart is an archive, which the user cannot edit.
+"""
 
 from __future__ import annotations
 
@@ -38,22 +42,24 @@ class ValuePlaces:
     """The values of a rendered chart, in three layers: its sub-charts' defaults, its values.yaml, and the user's."""
 
     def __init__(self, renderer: Renderer) -> None:
-        self._renderer, self.source = renderer, without_secrets(renderer.chart.source)
-        self.chart, self.given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
-        self.inherited, self.own = self.chart.inherited(), self.chart.data("values.yaml")
+        self._renderer = renderer
+        self.source = without_secrets(renderer.chart.source)
+        self.chart = ChartFiles.read(renderer.path)
+        self.given = renderer.as_helm_reads()
+        self.inherited = self.chart.inherited()
+        self.own = self.chart.data("values.yaml")
         self.effective = merged(merged(self.inherited, self.own), self.given)
-        self.in_chart = _places(str(Path(self.source, "values.yaml")), self.chart.text("values.yaml"))
+        self.in_chart = _places_in_file(str(Path(self.source, "values.yaml")), self.chart.text("values.yaml"))
 
     @cached_property
     def by_key(self) -> dict[Key, Place]:
         """Where each key was set last."""
         places = dict(self.in_chart)
         for name, content in self._renderer.texts.items():
-            places |= _places(name, content)
+            places |= _places_in_file(name, content)
         in_files = dict(flattened(self._renderer.given))
-        return places | {
-            key: Place(SET_OPTION, 0) for key, value in flattened(self.given) if in_files.get(key) != value
-        }
+        overridden = [key for key, value in flattened(self.given) if in_files.get(key) != value]
+        return places | dict.fromkeys(overridden, Place(SET_OPTION, 0))
 
     def value_of(self, key: Key) -> Any:
         """Return the value that the chart gets for a key."""
@@ -91,16 +97,16 @@ def _shown(file: str) -> str:
     return STANDARD_INPUT if file == "-" else file
 
 
-def _places(name: str, content: str) -> dict[Key, Place]:
+def _places_in_file(name: str, content: str) -> dict[Key, Place]:
     """Return the place of each key in a values file."""
-    found: list[tuple[Key, int, int]] = []
+    found: list[tuple[Key, int, int]] = []  # each key, its line, and the id of its value's node
 
     def walk(node: yaml.Node, path: Key) -> None:
         for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
             found.append(((*path, str(key.value)), key.start_mark.line + 1, id(value)))
             walk(value, (*path, str(key.value)))
 
-    roots = [root for root, _ in kubernetes_documents(content, name)]
+    roots = [root for root, _ in kubernetes_documents(content, name)]  # kept alive, so that the ids stay unique
     for root in roots:
         walk(root, ())
     # An alias is the very node of its anchor, so an anchor is the first key of a node that has several.

@@ -50,16 +50,26 @@ class Values:
     """The values of one chart: the user's, and those that the chart gives its sub-charts."""
 
     def __init__(self, renderer: Renderer, release: ChartRelease, places: ValuePlaces) -> None:
-        self.release, self._renderer = release, renderer
-        self._chart, self._given, self._inherited, self._own = places.chart, places.given, places.inherited, places.own
-        self.places, self._own_places = places.by_key, places.in_chart
-        self.effective, self.effective_value = places.effective, places.value_of
+        self.release = release
+        self._renderer = renderer
+        self._chart = places.chart
+        self._given = places.given
+        """The user's values."""
+        self._inherited = places.inherited
+        """The defaults of the sub-charts, each under its key."""
+        self._own = places.own
+        """The chart's own values.yaml."""
+        self.places = places.by_key
+        self._own_places = places.in_chart
+        self.effective = places.effective
+        self.effective_value = places.value_of
         self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
-        own = {key: value for key, value in self._own.items() if self._is_its_own(as_text(key))}
+        """The names that the templates may use as keys, as in `.Values.name` or `index .Values "name"`."""
+        own = {key: value for key, value in self._own.items() if self._is_used_by_own_templates(as_text(key))}
         self.defaults = dict(flattened(merged(self._inherited, own)))
         """The keys that the charts declare for themselves, with their defaults."""
 
-    def _is_its_own(self, top: str) -> bool:
+    def _is_used_by_own_templates(self, top: str) -> bool:
         """Return whether a key of values.yaml is a default for the chart's templates, which need not always use it."""
         return top not in self._inherited and (top == "global" or top in self._words)
 
@@ -70,15 +80,19 @@ class Values:
     @cached_property
     def written(self) -> dict[Key, Any]:
         """The values that ask for something: not empty, not a default, and not in a part that is turned off."""
-        switches, given = self._chart.switches(), dict(flattened(self._given))
-        return {
-            key: value
-            for key, value in flattened(merged(self._own, self._given))
-            if value not in (None, "", [], {}) and value != self.defaults.get(key)
-            if key in given or not self._is_its_own(key[0])
-            if key not in switches and key[0] != "tags" and key in self.places and not self.places[key].is_anchor
-            if not self._is_off(key, switches)
-        }
+        switches = self._chart.switches()
+        given = dict(flattened(self._given))
+        written = {}
+        for key, value in flattened(merged(self._own, self._given)):
+            if value in (None, "", [], {}) or value == self.defaults.get(key):
+                continue
+            is_only_a_default = key not in given and self._is_used_by_own_templates(key[0])
+            is_read_by_helm = key in switches or key[0] == "tags"
+            if is_only_a_default or is_read_by_helm or key not in self.places or self.places[key].is_anchor:
+                continue
+            if not self._is_off(key, switches):
+                written[key] = value
+        return written
 
     def _is_off(self, key: Key, switches: set[Key]) -> bool:
         """Return whether a key lies in a part of the chart that an `enabled` or `create` flag has turned off."""
@@ -92,20 +106,21 @@ class Values:
         changes = {key: changed(value, serial) for serial, (key, value) in enumerate(self.written.items())}
         switches = [key for key, value in changes.items() if isinstance(value, bool)]
         others = [key for key, value in changes.items() if not isinstance(value, bool)]
-        idle, untried = self.prober.without_effect(changes, [*split(switches), *split(others)])
+        unchanged, untried = self.prober.without_effect(changes, [*split(switches), *split(others)])
         # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
-        deleted = {key: self.defaults.get(key) for key in changes if key in idle}
-        same, unsure = self.prober.without_effect(deleted, [list(deleted)])
-        only_together = self.prober.only_together({key: value for key, value in deleted.items() if key in same})
-        unsure |= only_together if self.prober.renders >= MOST_RENDERS else set()
-        return NoEffect([key for key in changes if key in same - only_together], len(untried | unsure))
+        deletions = {key: self.defaults.get(key) for key in changes if key in unchanged}
+        deletable, undecided = self.prober.without_effect(deletions, [list(deletions)])
+        only_together = self.prober.only_together({key: value for key, value in deletions.items() if key in deletable})
+        if self.prober.renders >= MOST_RENDERS:  # that search was cut short, so its keys are not proven
+            undecided |= only_together
+        return NoEffect([key for key in changes if key in deletable - only_together], len(untried | undecided))
 
     @cached_property
     def nearest(self) -> dict[Key, Key]:
         """For each value without an effect, the most similar key that has one."""
         ineffective = set(self.without_effect.keys)
         known = [key for key in self.defaults if key not in ineffective]
-        similar = {key: self._similar(key, known) for key in self.without_effect.keys}
+        similar = {key: self._similar_keys(key, known) for key in self.without_effect.keys}
         meant: dict[Key, Key] = {}
         for rank in range(_TRIED):
             asked = {
@@ -113,18 +128,18 @@ class Values:
                 for key, candidates in similar.items()
                 if key not in meant and rank < len(candidates)
             }
-            changes = {other: self._other_than(other, self.written[key]) for key, other in asked.items()}
+            changes = {other: self._different_value(other, self.written[key]) for key, other in asked.items()}
             groups = [[key] for key in changes]
-            failed = set[Key]().union(*self.prober.without_effect(changes, groups))
-            meant |= {key: other for key, other in asked.items() if other not in failed}
+            also_ineffective, untried = self.prober.without_effect(changes, groups)
+            meant |= {key: other for key, other in asked.items() if other not in also_ineffective | untried}
         return meant
 
-    def _other_than(self, key: Key, wanted: Any) -> Any:
+    def _different_value(self, key: Key, wanted: Any) -> Any:
         """Return a value for a key that differs from its present one, and has the type of that or of `wanted`."""
         now = self.effective_value(key)
         return changed(wanted if now in (None, "", [], {}) else now, 0)
 
-    def _similar(self, key: Key, known: list[Key]) -> list[Key]:
+    def _similar_keys(self, key: Key, known: list[Key]) -> list[Key]:
         """Return the most similar keys. A mapping without defaults, such as `resources`, stands for all inside it."""
         scored = []
         for other in (one for one in known if self._may_mean(key, one)):
@@ -160,11 +175,11 @@ def unread(values: Values) -> ChartFindings:
         yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
     elif values.written:
         ineffective, untried = values.without_effect
-        groups: dict[tuple[str, Key, Key], list[Key]] = {}
+        groups: dict[tuple[str, Key, Key], list[Key]] = {}  # by file, wrong part and what was meant
         for key in ineffective:
             groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
         order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
-        yield from (Violation(_sentence(values, old, new, keys)) for (_, old, new), keys in order)
+        yield from (Violation(_finding_text(values, old, new, keys)) for (_, old, new), keys in order)
         if untried:
             yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
             yield Unexamined(f"the effect of {untried} values")
@@ -176,21 +191,23 @@ def _mistake_in(key: Key, values: Values) -> tuple[Key, Key]:
     All values below one misplaced mapping get the same pair, so that they are reported as one mistake.
     """
     if not (new := values.nearest.get(key)):
-        alive = [
-            one
-            for one in (*values.defaults, *values.written)
-            if one[0] == key[0] and one not in values.without_effect.keys
+        # The wrong part is the shortest beginning of the key below which no value is in use.
+        in_use = [
+            other
+            for other in (*values.defaults, *values.written)
+            if other[0] == key[0] and other not in values.without_effect.keys
         ]
-        depth = next((n for n in range(1, len(key)) if all(one[:n] != key[:n] for one in alive)), len(key))
+        depth = next((n for n in range(1, len(key)) if all(other[:n] != key[:n] for other in in_use)), len(key))
         return key[:depth], ()
-    if new[-1] != key[-1] and values.defaults[new] in (None, {}):
+    means_an_open_mapping = new[-1] != key[-1] and values.defaults[new] in (None, {})
+    if means_an_open_mapping:
         return up_to_mapping(key, new), new
-    while min(len(key), len(new)) > 2 and key[-2:] == new[-2:]:
+    while min(len(key), len(new)) > 2 and key[-2:] == new[-2:]:  # drop their common end, except one name
         key, new = key[:-1], new[:-1]
     return key, new
 
 
-def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
+def _finding_text(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
     """Return the finding for `keys`, which all begin with the wrong part `old`; `new` was probably meant."""
     if len(keys) == 1 and not new:
         old = keys[0]
@@ -208,10 +225,13 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
     """Yield phrases that contrast the value in effect with the wanted one, where neither can be a secret."""
     for key in keys:
         meant = new + key[len(old) :]
-        wanted, now = as_text(values.written[key]), as_text(values.effective_value(meant))
+        wanted = as_text(values.written[key])
+        now = as_text(values.effective_value(meant))
         is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
-        if is_safe and wanted != now and not re.search(NAMED, key[-1], re.IGNORECASE):
-            yield f", {'where ' + '.'.join(key[len(old) :]) if key != old else 'which'} is {now} and not {wanted}"
+        is_named_like_a_secret = re.search(NAMED, key[-1], re.IGNORECASE)
+        if is_safe and wanted != now and not is_named_like_a_secret:
+            subject = "which" if key == old else f"where {'.'.join(key[len(old) :])}"
+            yield f", {subject} is {now} and not {wanted}"
 
 
 @chart_rule(
@@ -226,6 +246,7 @@ def unread_addresses(values: Values) -> ChartFindings:
     release = values.release
     ineffective = values.without_effect.keys if values.written and values.prober.is_repeatable else []
     for key, place, value in ((one, *layer) for one in ineffective for layer in values.layers(one)):
+        # The value is either a list of environment variables, or a single setting.
         variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
         settings = variables or {".".join(key[-3:]): as_text(value)}
         for address in addresses.in_settings(settings, release, release.objects[0].default_namespace, release.words):

@@ -148,5 +148,5 @@ def test_a_field_of_any_type_does_not_crash_a_rule(junk: Any) -> None:
     for holder, key in list(places(data))[1:]:
         kept, holder[key] = holder[key], copy.deepcopy(junk)
         release = reading.ChartRelease([objects.Object(one) for one in data if isinstance(one, dict)])
-        assert [one for one in reading._judged(release, {}) if one and one.status == "unknown"] == []
+        assert [one for one in reading._apply_object_rules(release, {}) if one and one.status == "unknown"] == []
         holder[key] = kept
