@@ -111,7 +111,7 @@ def turns(addresses: str) -> Iterator[list[str]]:
 C = TypeVar("C")
 
 
-class Kept(Generic[C]):
+class Pool(Generic[C]):
     """A pool of at most `limit` connections.
 
     If all are in use, an operation waits in line. If its deadline comes first, it was never sent: the prober records it
@@ -179,7 +179,7 @@ class Kept(Generic[C]):
         self._unopened += 1
         self._wake_newest()
 
-    def idle(self) -> list[C]:
+    def take_all_idle(self) -> list[C]:
         """Remove and return all idle connections, so that the caller can close them."""
         connections = self._idle
         self._idle = []

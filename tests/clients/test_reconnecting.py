@@ -22,7 +22,7 @@ def test_attempts_to_reconnect_are_spread_out(monkeypatch: pytest.MonkeyPatch) -
 
     async def take_ten() -> None:
         nonlocal away
-        kept = connections.Kept(connect, 8, apart_s=0.1)
+        kept = connections.Pool(connect, 8, apart_s=0.1)
         for _ in range(10):
             with pytest.raises(ConnectionRefusedError):
                 await kept.take()
@@ -44,7 +44,7 @@ def test_an_operation_that_gives_up_leaves_its_connection_to_the_next() -> None:
         return str(await begun[-1])
 
     async def give_up_and_take() -> None:
-        kept = connections.Kept(connect, 1, apart_s=0.1)
+        kept = connections.Pool(connect, 1, apart_s=0.1)
         impatient = asyncio.ensure_future(kept.take())
         while not begun:
             await asyncio.sleep(0)
@@ -64,13 +64,13 @@ def test_a_free_connection_goes_to_the_operation_with_the_most_time_left() -> No
     async def connect() -> str:
         return "the only one"
 
-    async def operate(kept: connections.Kept[str], name: str) -> None:
+    async def operate(kept: connections.Pool[str], name: str) -> None:
         connection = await kept.take()
         served.append(name)
         kept.give(connection)
 
     async def queue_up() -> None:
-        kept = connections.Kept(connect, 1)
+        kept = connections.Pool(connect, 1)
         held = await kept.take()
         waiting = [asyncio.ensure_future(operate(kept, name)) for name in ("oldest", "older", "newest", "gave up")]
         await asyncio.sleep(0)

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from chaosblink.clients.connections import Attempt, Kept, Path, Refused
+from chaosblink.clients.connections import Attempt, Path, Pool, Refused
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.history import Outcome
 
@@ -49,7 +49,7 @@ class DirectWriters(Path):
         self._writer_at_leader = writer_at_leader
         self._judge = judge
         self.op = judge.op
-        self._pool = Kept(self._connect, limit=connections, apart_s=RETRY_AFTER_S, full=True)
+        self._pool = Pool(self._connect, limit=connections, apart_s=RETRY_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""
@@ -68,7 +68,7 @@ class DirectWriters(Path):
         return self._judge.verdict(error, attempt)
 
     async def close(self) -> None:
-        for writer in (self._judge, *self._pool.idle()):
+        for writer in (self._judge, *self._pool.take_all_idle()):
             await _close(writer)
 
     async def _connect(self) -> Path:

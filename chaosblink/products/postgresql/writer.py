@@ -24,7 +24,7 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients import budget, quotes
-from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
+from chaosblink.clients.connections import Attempt, Pool, Refused, judge, turns
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
 from chaosblink.clients.spec import PathSpec, Spec, secret
@@ -196,7 +196,7 @@ class PostgresqlPath:
             # Only the CA that the first host needs, because libpq rereads the file for each connection.
             self._options["sslrootcert"] = narrowed(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
-        self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
+        self._kept: Pool[Connection] = Pool(self._connect, path.connections, RECONNECT_APART_S)
         limit_for_writers = budget.of(spec, "postgresql") - budget.FIXED
         self._budgets = Budgets(group=spec.folder, limit=limit_for_writers)
         self._transfer_at = inf
@@ -229,7 +229,7 @@ class PostgresqlPath:
 
     async def close(self) -> None:
         """Close the idle connections (operations close their own)."""
-        for connection in self._kept.idle():
+        for connection in self._kept.take_all_idle():
             await connection.close()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
@@ -344,7 +344,7 @@ class PatientPostgresql(PostgresqlPath):
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)
-        self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
+        self._kept = Pool(self._connect, path.connections, RETRY_AFTER_S, full=True)
         self._direct = kind_of(path.path) == DIRECT
         # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}

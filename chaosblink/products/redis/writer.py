@@ -23,7 +23,7 @@ from redis.exceptions import ConnectionError as Lost
 from redis.exceptions import RedisError, ResponseError
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Kept, Path, Refused, judge, turns
+from chaosblink.clients.connections import Attempt, Path, Pool, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
@@ -151,7 +151,7 @@ class RedisPath(Path):
         """Yields the proxy's addresses in a rotating order."""
         if self._route.managed:
             names.prepare(self._route.edge_address)
-        self._kept: Kept[Connection] = Kept(self._connect, path.connections)
+        self._kept: Pool[Connection] = Pool(self._connect, path.connections)
         self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
         """The server that each connection through the proxy has reached."""
         self._asks_who = self._route.is_proxied and not self._master
@@ -177,7 +177,7 @@ class RedisPath(Path):
 
     async def close(self) -> None:
         """Close idle connections and those to the Sentinels."""
-        for link in self._kept.idle():
+        for link in self._kept.take_all_idle():
             await link.disconnect(nowait=True)
         if self._master:
             await self._master.close()
@@ -362,7 +362,7 @@ class PatientRedis(RedisPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._kept = Kept(self._connect, path.connections, full=True)
+        self._kept = Pool(self._connect, path.connections, full=True)
         self._wait = self._route.wait if self._route.managed else kind_of(path.path) != PLAIN
         self._asks_who = not self._master and not self._route.managed
 

@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Self
 import aiohttp
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Kept, Refused, judge
+from chaosblink.clients.connections import Attempt, Pool, Refused, judge
 from chaosblink.clients.https import session, trust
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
@@ -258,7 +258,7 @@ class DirectVault(VaultPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._kept = Kept(self._find_leader, path.connections, RETRY_AFTER_S, full=True)
+        self._kept = Pool(self._find_leader, path.connections, RETRY_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write the attempt's id as a new secret, and search for the leader again after any error."""
@@ -275,7 +275,7 @@ class DirectVault(VaultPath):
 
     async def close(self) -> None:
         """Close every connection."""
-        for client, _ in self._kept.idle():
+        for client, _ in self._kept.take_all_idle():
             await client.close()
         await super().close()
 
