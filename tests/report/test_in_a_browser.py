@@ -32,6 +32,7 @@ from chaosblink.report.page import write_page
 from chaosblink.report.wording import title
 from chaosblink.signoff.signature import Decision
 from chaosblink.system.locations import EXPERIMENTS
+from tests.support.recordings.red_run import DATA
 from tests.support.synthetic_run import build
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome") or ""
@@ -160,16 +161,17 @@ def test_a_fault_on_the_first_page_leads_to_its_open_details(run: Path) -> None:
 
 
 def _with_six_faults(folder: Path, template: str, /, **values: Any) -> Path:
-    """Show two faults twice, in place of the hand-overs that a synthetic run lacks."""
-    for faults in (values["experiments"], values["first"]["faults"]):
-        faults += faults[:2]
+    """Show two faults twice, in place of the hand-overs, and without the caveats that only synthetic rounds have."""
+    rows = [replace(each, two_leaders="", data=DATA) for each in values["first"]["faults"]]
+    values["first"]["faults"] = rows + rows[:2]
+    values["experiments"] += values["experiments"][:2]
     return write_page(folder, template, **values)
 
 
 @pytest.fixture(scope="module")
 def default_run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A green run of the default experiments, with as many tests as BlinkChamber has. One has a very long name."""
-    folder = build(tmp_path_factory.mktemp("default"))
+    folder = build(tmp_path_factory.mktemp("default"), rounds=2)
     names = [LONG, *(f"Server {number} answers" for number in range(700))]
     tests = [Verdict.without_figures(SUITES, name, name, PASS, "") for name in names]
     verdicts.write(folder / CONFORMANCE, (replace(each, component=f"{len(each.promise) % 9}") for each in tests))

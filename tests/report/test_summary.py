@@ -109,7 +109,8 @@ def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys
     page = (broken / "summary.md").read_text(encoding="utf-8")
     for fault in read(broken).faults:
         assert fault.writes.measured.removeprefix("up to ").removesuffix(" s") in told
-        assert all(plain(answer.figure) in page for answer in (fault.writes, fault.logins, fault.data))
+        assert all(plain(part) in page for part in fault.data.figure.split("; "))
+        assert all(plain(answer.figure) in page for answer in (fault.writes, fault.logins))
     assert json.loads((broken / "summary.json").read_text(encoding="utf-8"))["verdict"] == "BROKEN"
 
 

@@ -32,6 +32,8 @@ _BY_NAME = {
 """The kind of a fault by a pattern of its name, where its recorded traits do not tell."""
 _ONLY_PREPARES = "lag"
 """This fault holds a replica back for the crash that follows, and is no trial of its own."""
+_NAMED = 7
+"""The most components without a fault that are named."""
 _NODE = "node"
 _IDENTITY = "identity"
 _TITLES = {_NODE: "a whole node", _IDENTITY: "identity server"}
@@ -70,7 +72,9 @@ class Coverage:
         """Yield what the grid does not show."""
         if self.is_maintenance:
             yield "No fault was injected: the run only watched your maintenance."
-        if self.never_hit:
+        if len(self.never_hit) > _NAMED:
+            yield f"No fault was aimed at the other {len(self.never_hit)} components."
+        elif self.never_hit:
             yield f"No fault was aimed at {listed(self.never_hit, 'or')}."
         for setting, count in self.switched_off.items():
             yield f"`{setting}` is off, so {counted(count, 'test')} of that protection did not run."

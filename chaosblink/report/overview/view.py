@@ -65,9 +65,10 @@ def lines(fault: FaultRow) -> Iterator[Line]:
 
 
 def cell(answer: Cell) -> tuple[str, str]:
-    """Return a cell's figure, and its limit if it has one."""
+    """Return a cell's figure, and the small print below it: its limit, or a caveat."""
     limit = answer.limit if answer.is_unlimited else answer.limit and f"limit {answer.limit}"
-    return answer.figure or answer.measured, limit
+    figure, _, caveat = (answer.figure or answer.measured).partition("; ")
+    return figure, limit or caveat
 
 
 def promises(fault: FaultRow) -> str:
