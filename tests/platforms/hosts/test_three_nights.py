@@ -9,7 +9,6 @@ from statistics import median
 
 import pytest
 import redis
-import yaml
 
 from tests.support.servers.redis_servers import on_loopback, until_steady
 from tests.support.user_commands import chaosblink, written
@@ -21,11 +20,11 @@ KILL = "redis-master-kill"
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 def test_the_second_night_passes_and_a_tripled_outage_fails_the_third(tmp_path, monkeypatch):
     guide = (Path(__file__).parents[3] / "docs/guides/ci.md").read_text()
-    words, rates = shlex.split(re.search(r"\* \* \* .*chaosblink (run .*)", guide)[1]), re.search("rates: .*", guide)[0]
+    words = shlex.split(re.search(r"\* \* \* .*chaosblink (run .*)", guide)[1])
     monkeypatch.chdir(tmp_path)
     with on_loopback(tmp_path) as (content, sentinels):
         content["redis"]["may_lose"] = "2s"
-        written(tmp_path, content | yaml.safe_load(rates))
+        written(tmp_path, content)
 
         def night(code, down_after_ms):
             for address in sentinels:
