@@ -278,7 +278,14 @@ def to_line(record: Any) -> str:
 
 def read_operations(path: Path) -> list[Operation]:
     """Return a history, without a last line that a kill has cut short. HistoryError on a foreign line."""
-    return _records(path, Operation)
+    operations = _records(path, Operation)
+    for number, op in enumerate(operations, start=1):
+        if op.outcome not in ("ok", "fail", "unknown"):
+            raise HistoryError(f"{path.name}, line {number}: the outcome is not ok, fail or unknown")
+        has_times = isinstance(op.start, int | float) and isinstance(op.end, int | float)
+        if not has_times or op.end < op.start:
+            raise HistoryError(f"{path.name}, line {number}: the operation does not end after its start")
+    return operations
 
 
 def read_events(path: Path) -> list[Event]:

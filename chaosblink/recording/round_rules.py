@@ -58,6 +58,8 @@ def _release(facts: RoundFacts) -> tuple[int, int]:
     match facts.get("rules"):
         case [int(major), int(minor)]:
             return major, minor
+    if "rules" in facts:  # a damaged value must not choose laxer rules
+        return CURRENT
     if "locust_rate" in facts:
         return 0, 5
     return (0, 2) if "machine_watched" in facts else (0, 1)
