@@ -28,6 +28,8 @@ from chaosblink.recording.verdicts import WORST_FIRST, Judgement
 
 HELD_NS, HELD_LATENCIES = 1_000_000_000, 3
 """A wait without a failure is an outage from this time on, if it is also this many times the usual latency."""
+STALL_INTERVALS = 3
+"""A steady prober has stalled if nothing succeeds for this many intervals, and for a third of the shortest outage."""
 STEADY_INTERVAL_MS = 400
 """A prober with at most this interval stands for a stream of requests, so a hold counts from the last success."""
 LUCKY_NS, LUCKY_OPERATIONS = 1_000_000_000, 2
@@ -123,16 +125,19 @@ def _interruptions(client: Client, t0: int) -> list[Span]:
 def _waits(client: Client, t0: int) -> Iterator[Span]:
     """Yield each unusually long time (ns) in which requests were waiting, up to a success after `t0`.
 
-    A request that hangs although a later one has succeeded does not keep the client down.
+    A request that hangs although a later one has succeeded does not keep the client down. Stalls with only a lucky
+    success between them are one wait.
     """
     operations = client.operations
-    shortest_ns = {request: _shortest_wait_ns(alike, t0) for request, alike in client.by_request().items()}
     interval_ns = round(client.interval_ms * 1e6) if client.interval_ms <= STEADY_INTERVAL_MS else 0
+    is_steady = interval_ns > 0
+    shortest_ns = {request: _shortest_wait_ns(alike, t0, is_steady) for request, alike in client.by_request().items()}
     # An excused operation stands for one that was answered at once.
     ends = [op.start if op.id in client.excused else op.end for op in operations]
     successes = sorted((ends[position], position) for position, op in enumerate(operations) if op.outcome == "ok")
 
     previous_success, waiting = -inf, 0  # `waiting` is the position of the oldest operation that still counts
+    stalled_since, successes_since_stall = 0, inf
     for success, position in successes:
         while waiting < len(operations) and ends[waiting] <= previous_success:
             waiting += 1
@@ -140,15 +145,25 @@ def _waits(client: Client, t0: int) -> Iterator[Span]:
             oldest = operations[waiting]
             since = oldest.start - interval_ns if oldest.outcome == "ok" else oldest.start
             start = int(max(previous_success, since))
+            is_stall = success - start >= max(STALL_INTERVALS * interval_ns, shortest_ns[oldest.request] / 3)
+            if is_steady and is_stall:
+                if successes_since_stall <= LUCKY_OPERATIONS:
+                    start = stalled_since
+                stalled_since, successes_since_stall = start, 0
             if success > t0 and success - start >= shortest_ns[oldest.request]:
                 yield start, success
+        successes_since_stall += 1
         previous_success, waiting = success, max(waiting, position + 1)
 
 
-def _shortest_wait_ns(operations: Sequence[Operation], t0: int) -> float:
+def _shortest_wait_ns(operations: Sequence[Operation], t0: int, is_steady: bool) -> float:
     """Return the shortest wait that is an outage, for a kind of request with these operations."""
     latencies = [op.end - op.start for op in operations if op.outcome == "ok" and op.end <= t0]
-    return max(HELD_NS, HELD_LATENCIES * median(latencies or [0]))
+    usual_ns = median(latencies or [0])
+    unusual_ns = HELD_LATENCIES * usual_ns
+    if is_steady:  # its requests overlap, so even slow ones succeed at short intervals
+        unusual_ns = min(unusual_ns, usual_ns + HELD_NS)
+    return max(HELD_NS, unusual_ns)
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)

@@ -28,6 +28,7 @@ from chaosblink.judgement.impact.downtime import (
 )
 from chaosblink.judgement.impact.measured import MeasuredRound, has_a_store
 from chaosblink.judgement.impact.served import SLOW
+from chaosblink.recording.files import HISTORY
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict, worst_word
 
 STALL_MS = 1000
@@ -285,6 +286,9 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
     about_logins = [*filter(is_about_logins, verdicts)]
     promise = worst_of(about_logins)
     time = time_without_service(promise, [(one.recorded, each) for one in rounds for each in one.served.login_outages])
+    only_locust_is_known = any(one.served.login_outages and HISTORY in one.recorded.problems for one in rounds)
+    if only_locust_is_known:  # the prober may have been down for longer
+        time = replace(time, ended=False)
     down_at_end = [any(each.down_at_end for each in one.served.login_outages) for one in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
     after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST))

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaosblink.history import LOCUST, Event, Operation
+from chaosblink.history import LOCUST, Event, HistoryError, Operation, read_operations, write_lines
 from chaosblink.judgement.checkers import logins
 from chaosblink.judgement.checkers import outage as checker
 from chaosblink.judgement.checkers.outage import Outage, outage_of
@@ -67,6 +67,30 @@ def test_held_logins_are_an_outage_from_the_last_success_on(until_s: float, down
 def test_a_success_between_two_holds_does_not_end_the_outage() -> None:
     operations = held(held(around([("ok", 20)], "login", 200), 0, 2), 2.1, 4)
     assert outage(operations, interval_ms=200).spans == ((0, 4000),)
+
+
+def test_a_lucky_write_does_not_cut_a_hold_into_harmless_pieces() -> None:
+    operations = held(around([("ok", 20)], interval_ms=50), 0, 1.85)
+    lucky = next(position for position, op in enumerate(operations) if op.start >= T0 + 900 * MS)
+    operations[lucky] = replace(operations[lucky], end=operations[lucky].start + MS)
+    assert outage(operations, interval_ms=50).ms == pytest.approx(1850, abs=60)
+
+
+def test_slow_service_before_the_fault_does_not_hide_a_hold() -> None:
+    operations = held(taking(around([("ok", 20)], "login", 200), 1600), 2, 8)
+    assert outage(operations, interval_ms=200).ms == pytest.approx(4500, abs=200)
+
+
+def test_a_damaged_statement_of_the_rules_does_not_choose_older_ones() -> None:
+    assert new_round([], rules="0.8").rules == new_round([]).rules
+
+
+@pytest.mark.parametrize("damage", [{"outcome": "OK"}, {"outcome": None}, {"end": 0}, {"start": None}])
+def test_an_operation_that_cannot_have_happened_is_refused(damage: dict, tmp_path) -> None:
+    sound = around([("ok", 1)])[-1]
+    write_lines(tmp_path / "history.jsonl", [sound, replace(sound, **damage)])
+    with pytest.raises(HistoryError, match="line 2"):
+        read_operations(tmp_path / "history.jsonl")
 
 
 @pytest.mark.parametrize("interval_ms", [200, 400])
