@@ -2,7 +2,7 @@
 
 A checker is a function with the decorator `checks`. A promise refers to it by its name, or by its module's name if the
 function is called `check`. A module with an undecorated `check` is a checker too, and must define `NEEDS` (files of the
-round) and `TIMING`.
+round) and `TIMING` (whether its figure is a time). A round is one injected fault, and a promise is a release gate.
 """
 
 from __future__ import annotations
@@ -20,23 +20,27 @@ class UnknownChecker(LookupError):
 
 
 @cache
-def _known() -> dict[str, Checker]:
-    found: dict[str, Checker] = {}
+def _installed() -> dict[str, Checker]:
+    """Return the checkers of this package's modules and of all plug-ins, by name."""
     shipped = {each.name: import_module(f"{__name__}.{each.name}") for each in iter_modules(__path__)}
+    checkers: dict[str, Checker] = {}
     for module_name, module in (shipped | plugins.every("checkers")).items():
-        found |= {name: thing for name, thing in vars(module).items() if isinstance(thing, Checker)}
-        if check := found.pop("check", getattr(module, "check", None)):
-            found[module_name] = check if isinstance(check, Checker) else Checker(check, module.NEEDS, module.TIMING)
-    return found
+        checkers |= {name: member for name, member in vars(module).items() if isinstance(member, Checker)}
+        check = checkers.pop("check", getattr(module, "check", None))  # it goes by its module's name instead
+        if isinstance(check, Checker):
+            checkers[module_name] = check
+        elif check:
+            checkers[module_name] = Checker(judge=check, NEEDS=module.NEEDS, TIMING=module.TIMING)
+    return checkers
 
 
 def checker(name: str) -> Checker:
     """Return the checker with this name; UnknownChecker if there is none."""
-    if name not in _known():
-        raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_known()))}")
-    return _known()[name]
+    if name not in _installed():
+        raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_installed()))}")
+    return _installed()[name]
 
 
 def of_kind(*kinds: Kind) -> list[str]:
     """Return the names of the checkers that declare one of these kinds."""
-    return [name for name, each in _known().items() if each.kind in kinds]
+    return [name for name, each in _installed().items() if each.kind in kinds]

@@ -1,7 +1,8 @@
 """Checks that applications recover by themselves, and that none stays on a server that refuses writes.
 
 Stock clients are ordinary client libraries with their own pools and retries. They stand for the applications. t0 is the
-moment at which the fault took effect.
+moment at which the fault took effect. A path is one client's route to one store, and the *bystanders* are the stores
+that the fault did not hit.
 """
 
 from __future__ import annotations
@@ -23,21 +24,20 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
 
     The run never restarts these clients, so they must recover by themselves.
     """
-    paths = dict.fromkeys(op.path for op in recorded.applications)
-    of_these_stores = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
-    used = [path for path in of_these_stores if path in recorded.clients]
+    all_paths = dict.fromkeys(op.path for op in recorded.applications)
+    if stores == "under-fault":
+        paths = [path for path in all_paths if store_of(path) == recorded.store]
+    else:
+        paths = [path for path in all_paths if store_of(path) != recorded.store]
+    # `recorded.clients` leaves out the libraries that the user's applications do not use.
+    used = [path for path in paths if path in recorded.clients]
     if not used and stores == "bystanders":
         return Finding("not run", None, "no other store has a stock client")
     if not used:
         return unknown(f"no stock client wrote to {recorded.store}")
-    found = worst([judged(recorded, recorded.clients[path], bound) for path in used])
-    return found.plus(
-        *(
-            _about_unused(each, recorded.hit_at)
-            for each in unused(recorded.applications)
-            if each.path in of_these_stores
-        )
-    )
+    finding = worst([judged(recorded, recorded.clients[path], bound) for path in used])
+    notes = [_about_unused(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in paths]
+    return finding.plus(*notes)
 
 
 def _about_unused(client: Client, t0: int) -> Fact | str:

@@ -3,6 +3,10 @@
 Otherwise an outage could have gone unseen. A path is one client's route to one store, such as `vault/fresh`. A prober
 is a client that starts operations at a fixed rate, without waiting for earlier ones. t0 is the moment at which the
 fault took effect.
+
+The second half of the module measures our own machine. The clients' process has a watchdog, which records a `tick`
+event with how `late` (ns) it woke up. The clients *stalled* for that long. Further samples show how much CPU other
+programs took.
 """
 
 from __future__ import annotations
@@ -53,12 +57,14 @@ def coverage(recorded: Round, path: str, recovered_at: int | None) -> Coverage:
     ok = [op for op in operations if op.outcome == "ok"]
     before = sum(1 for op in ok if op.end <= t0)
     after = 0 if recovered_at is None else sum(1 for op in ok if op.end >= max(recovered_at, t0))
-    return Coverage(path, _due(recorded, path), len(operations), before, after)
+    return Coverage(path, _operations_due(recorded, path), len(operations), before, after)
 
 
 def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
     """Return why this path's recording is too thin to count; empty if it counts."""
-    if (client := recorded.users_of(path)[0]).pause_ms:
+    client = recorded.users_of(path)[0]
+    waits_for_answers = bool(client.pause_ms)  # so it has no fixed rate to compare with
+    if waits_for_answers:
         return silent(recorded, client)
     if path not in recorded.paths():
         return f"round.json does not name the path {path}"
@@ -72,28 +78,32 @@ def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
         return f"only {counts.ok_before} operations on {path} succeeded before the fault ({FEWEST} needed)"
     if counts.ok_after < FEWEST:
         return f"only {counts.ok_after} operations on {path} succeeded after recovery ({FEWEST} needed)"
-    if (watched := client.operations[-1].end - (recorded.t0 or 0)) < SHORTEST_NS:
-        return f"{path} was recorded for only {milliseconds(watched):g} ms after the fault"
+    watched_ns = client.operations[-1].end - (recorded.t0 or 0)
+    if watched_ns < SHORTEST_NS:
+        return f"{path} was recorded for only {milliseconds(watched_ns):g} ms after the fault"
     return ""
 
 
-def _due(recorded: Round, path: str) -> int:
+def _operations_due(recorded: Round, path: str) -> int:
     """Return how many operations a prober should have started."""
     operations = recorded.on(path)
     interval_ms = recorded.settings.get("paths", {}).get(path, {}).get("interval_ms", 0)
     if not operations or not interval_ms:
         return 0
-    first, last = operations[0].due, max(operations[-1].due, _end(recorded))
+    first = operations[0].due
+    last = max(operations[-1].due, _clients_stopped_at(recorded))
+    # If round.json has `control`, the run dropped its load at that time, and the probers went on at a low rate.
     load_dropped_at = min(last, recorded.settings.get("control", {}).get("at", last))
     at_full_rate = (load_dropped_at - first) / (interval_ms * 1e6)
     at_lightest_rate = (last - load_dropped_at) / (max(interval_ms, SPARSE_MS) * 1e6)
     return int(at_full_rate + at_lightest_rate) + 1
 
 
-def _end(recorded: Round) -> int:
+def _clients_stopped_at(recorded: Round) -> int:
     """Return the time (ns) until which every client must be active. The writers set it, as they stop before logins."""
-    last = {path: recorded.on(path)[-1].due for path in recorded.recorded_paths if path != OWN_LOAD}
-    return max((due for path, due in last.items() if path != LOGIN), default=last.get(LOGIN, 0))
+    last_due = {path: recorded.on(path)[-1].due for path in recorded.recorded_paths if path != OWN_LOAD}
+    of_writers = [due for path, due in last_due.items() if path != LOGIN]
+    return max(of_writers, default=last_due.get(LOGIN, 0))
 
 
 def silent(recorded: Round, client: Client) -> str:
@@ -103,12 +113,14 @@ def silent(recorded: Round, client: Client) -> str:
         return f"{client.title} had no successful operation before the fault"
     if operations[-1].end <= t0:
         return f"{client.title} recorded nothing after the fault"
-    end = max(t0, _end(recorded))
-    active = joined([(t0, t0), (end, end), *((op.start, op.end) for op in operations if op.end > t0)])
+    end = max(t0, _clients_stopped_at(recorded))
+    busy = [(op.start, op.end) for op in operations if op.end > t0]
+    active = joined([(t0, t0), (end, end), *busy])  # the two empty spans reveal a gap at either end
     stalled = stalls(recorded)
     for (_, stopped), (resumed, _) in pairwise(active):
-        if (ms := milliseconds(resumed - stopped - covered(stalled, stopped, resumed))) > client.pause_ms:
-            return f"{client.title} stopped for {ms:g} ms after the fault, or waited for an answer to the end"
+        idle_ms = milliseconds(resumed - stopped - covered(stalled, stopped, resumed))
+        if idle_ms > client.pause_ms:
+            return f"{client.title} stopped for {idle_ms:g} ms after the fault, or waited for an answer to the end"
     return ""
 
 
@@ -121,15 +133,17 @@ def load_gap(recorded: Round) -> Fact | str:
         return "the load generator had no successful request before the fault, or none after it"
     if stopped := silent(recorded, recorded.clients[LOCUST]):
         return stopped
-    return Fact(What.TOO_LITTLE_LOAD, detail=why) if (why := shortfall(recorded)) else missing_arrivals(recorded)
+    if why := shortfall(recorded):
+        return Fact(What.TOO_LITTLE_LOAD, detail=why)
+    return missing_arrivals(recorded)
 
 
 def truncated_files(recorded: Round) -> Iterator[str]:
     """Yield a sentence for each recording that has lost its end since the round, as in a copy that broke off."""
-    for name, (had, ended) in recorded.settings.get("ends", {}).items():
-        has, ends = end_of(recorded.folder / name)
-        if has < had and ends != ended:
-            yield f"{name} ends early, with {has} of {had} lines"
+    for name, (lines_then, ending_then) in recorded.settings.get("ends", {}).items():
+        lines_now, ending_now = end_of(recorded.folder / name)
+        if lines_now < lines_then and ending_now != ending_then:
+            yield f"{name} ends early, with {lines_now} of {lines_then} lines"
 
 
 LATE_TICK_MS = 250.0
@@ -158,9 +172,10 @@ def lateness(recorded: Round) -> str:
     """Return a clause on how late our clients were; empty if they were on time."""
     threshold = float(recorded.settings.get("disturbed_threshold") or LATE_TICK_MS)
     ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events if event.kind == "tick"]
-    latest = max((late for at, late in ticks if at - late <= _watched_until(recorded)), default=0)
-    if milliseconds(latest) > threshold:
-        return f"a watchdog tick came {milliseconds(latest):g} ms late (allowed: {threshold:g} ms)"
+    delays = [late for at, late in ticks if at - late <= _watched_until(recorded)]
+    longest_ms = milliseconds(max(delays, default=0))
+    if longest_ms > threshold:
+        return f"a watchdog tick came {longest_ms:g} ms late (allowed: {threshold:g} ms)"
     share = late_starts(recorded)
     if share > LATE_STARTS_SHARE:
         return f"{share:.1%} of the probes started over {LATE_START_MS:g} ms late"
@@ -176,11 +191,12 @@ def late_starts(recorded: Round) -> float:
 
 def others_share(recorded: Round) -> float:
     """Return the share of the CPU that other programs or a hypervisor took in the 10 s after t0, 0 to 1."""
-    t0, used = recorded.t0 or 0, 0.0
-    for before, event in pairwise(_samples_of_others(recorded)):
-        within = min(event.at, t0 + WATCHED_NS) - max(before.at, t0)
-        used += max(0, within) * event.data["percent"] / 100 / event.data["cores"]
-    return min(1.0, used / WATCHED_NS)
+    t0 = recorded.t0 or 0
+    taken_ns = 0.0
+    for previous, sample in pairwise(_samples_of_others(recorded)):  # a sample covers the time since the previous one
+        watched_ns = min(sample.at, t0 + WATCHED_NS) - max(previous.at, t0)
+        taken_ns += max(0, watched_ns) * sample.data["percent"] / 100 / sample.data["cores"]
+    return min(1.0, taken_ns / WATCHED_NS)
 
 
 def highest_others_share(recorded: Round) -> float:
@@ -192,8 +208,11 @@ def highest_others_share(recorded: Round) -> float:
 
 def sees_others(recorded: Round) -> bool:
     """Return whether other programs could be measured; a pod sees only the time that a hypervisor steals."""
-    of_a_pod = (each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
-    return not any(of_a_pod)
+    return not any(map(_is_recorded_only_in_a_pod, recorded.events))
+
+
+def _is_recorded_only_in_a_pod(event: Event) -> bool:
+    return event.kind == STOLEN or (event.kind == "cpu" and "component" in event.data)
 
 
 def _samples_of_others(recorded: Round) -> list[Event]:

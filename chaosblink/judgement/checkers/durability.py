@@ -1,8 +1,12 @@
 """Compares what the clients wrote with what each server holds at the end, and names the writes that are lost or wrong.
 
-Every write stores a unique id, and a final read lists the ids on one server. A confirmed write waits until a replica
-has it, and a plain write does not. Patient clients are those without a deadline. t0 is the moment at which the fault
-took effect.
+Every write stores a unique id, as in Jepsen's set test, and a *final read* lists the ids on one server. The checker
+`check` allows no loss, and `bounded_loss` allows it close to the fault. Both judge one round: one injected fault, which
+took effect at t0.
+
+A *store* is one replicated data set, and a *path* is one client's route to it. Paths that begin with OWN_PATH go
+through the user's application. A *confirmed* write waits until a replica has it, and a *plain* write does not.
+*Patient* clients are those without a deadline.
 """
 
 from __future__ import annotations
@@ -81,7 +85,10 @@ class Copy:
         }
 
     def __str__(self) -> str:
-        ways = ", ".join(f"{count} {way}" if len(self.ways) > 1 else way for way, count in self.ways.items())
+        if len(self.ways) > 1:
+            ways = ", ".join(f"{count} {way}" for way, count in self.ways.items())
+        else:
+            ways = ", ".join(self.ways)
         counts = [f"{len(self.lost)} lost ({ways or names(self.lost)})"] if self.lost else []
         counts += [f"{len(ids)} {kind} ({names(ids)})" for kind, ids in self.kinds.items() if ids]
         return f"{self.instance} ({self.role or 'role unknown'}): " + ", ".join(counts)
@@ -115,28 +122,35 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
         return gone
     if gaps := [gap for store in checked_stores for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    checked = sum(copy.acknowledged for copy in on_servers if copy.role in LEADERS)
-    reads = [read for store in checked_stores for read in _last_reads(recorded.final_reads, store)]
+    evidence = _evidence_of_no_loss(recorded, checked_stores, on_servers)
+    return Finding.of("pass", len(wrong), *evidence, *caveats(recorded, checked_stores))
+
+
+def _evidence_of_no_loss(recorded: Round, stores: list[str], on_servers: list[Copy]) -> list[Fact | str]:
+    """Say how many writes were found on how many servers."""
+    writes = sum(copy.acknowledged for copy in on_servers if copy.role in LEADERS)
+    reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
     if inferred := [read.instance for read in reads if read.inferred]:
-        seen = f"{checked} acknowledged writes found on {len(on_servers) - len(inferred)} of {len(on_servers)} servers"
+        seen = f"{writes} acknowledged writes found on {len(on_servers) - len(inferred)} of {len(on_servers)} servers"
         weaker = f" for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
-        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *caveats(recorded, checked_stores))
-    seen = f"{checked} acknowledged writes found on each of {len(on_servers)} servers"
-    if plain := sum(
-        op.outcome == "ok" and store_of(op.path) in checked_stores for op in recorded.written if is_plain(op)
-    ):
+        return [seen, _weaker(weaker)]
+
+    seen = f"{writes} acknowledged writes found on each of {len(on_servers)} servers"
+    plain = [op for op in recorded.written if is_plain(op) and op.outcome == "ok" and store_of(op.path) in stores]
+    if plain:
         lost = {operation for copy in on_servers for operation in copy.lost_plain}
-        seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
-    return Finding.of("pass", len(wrong), seen, *caveats(recorded, checked_stores))
+        seen += f"; {len(lost)} of {len(plain)} further writes without WAIT were lost"
+    return [seen]
 
 
 def _vanished(recorded: Round, stores: list[str]) -> Finding | None:
-    """Return the failure if a store has lost most of its older data. It has no figure, so no ceiling covers it."""
+    """Return the failure if a store has lost most of its older data. Without a figure, `--known` cannot bound it."""
     gone = [clause for store, clause in vanished(recorded, beyond_turnover=True).items() if store in stores]
     return Finding.of("fail", None, Fact(What.VANISHED, detail="; ".join(gone))) if gone else None
 
 
 def _facts(copies: list[Copy]) -> Iterator[Fact]:
+    """Yield what is wrong with each copy, for the report."""
     yield from (Fact(What.NOTE, detail=each) for each in whereabouts(copies))
     for copy in copies:
         if copy.lost:
@@ -148,8 +162,9 @@ def _facts(copies: list[Copy]) -> Iterator[Fact]:
                 ids=copy.lost,
                 detail=copy.role,
             )
-        for kind, ids in (each for each in copy.kinds.items() if each[1]):
-            yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=kind)
+        for kind, ids in copy.kinds.items():
+            if ids:
+                yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=kind)
 
 
 def _weaker(detail: str) -> Fact:
@@ -169,16 +184,16 @@ def caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
 
 def whereabouts(copies: list[Copy]) -> list[str]:
     """Return a sentence for each set of acknowledged writes that some servers lack although others have them."""
-    lacking: dict[tuple[str, str], list[str]] = {}
+    servers_by_write: dict[tuple[str, str], list[str]] = {}  # the servers that lack each (store, id)
     for copy in copies:
         for operation in copy.lost:
-            lacking.setdefault((copy.store, operation), []).append(copy.instance)
-    counts = Counter((store, tuple(servers)) for (store, _), servers in lacking.items())
+            servers_by_write.setdefault((copy.store, operation), []).append(copy.instance)
+    counts = Counter((store, tuple(servers)) for (store, _), servers in servers_by_write.items())
     sentences = []
-    for (store, servers_lacking), count in counts.items():
-        if have := [copy.instance for copy in copies if copy.store == store and copy.instance not in servers_lacking]:
-            what = "1 acknowledged write is" if count == 1 else f"{count} acknowledged writes are"
-            sentences.append(f"{what} on {names(have)}, but not on {names(servers_lacking)}")
+    for (store, lacking), count in counts.items():
+        if holding := [copy.instance for copy in copies if copy.store == store and copy.instance not in lacking]:
+            subject = "1 acknowledged write is" if count == 1 else f"{count} acknowledged writes are"
+            sentences.append(f"{subject} on {names(holding)}, but not on {names(lacking)}")
     return sentences
 
 
@@ -197,7 +212,7 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
 
     def copy_in(read: FinalRead) -> Copy:
         held = Counter(read.ids)
-        explained = held.keys() | set(read.removed)
+        explained = held.keys() | set(read.removed)  # `unread` reports the removed ids, so they do not count as lost
         lost = [each for each in acknowledged if each not in explained]
         return Copy(
             store,
@@ -228,11 +243,11 @@ def _last_reads(reads: Iterable[FinalRead], store: str) -> list[FinalRead]:
 
 def unread(recorded: Round, store: str, copies: Mapping[str, int]) -> list[str]:
     """Return the reasons why a store's final reads cannot prove that nothing was lost. `copies` is as in `check`."""
-    needed = copies.get(store.partition("-")[0], 1)
+    component = store.partition("-")[0]  # the stores of a sharded component are called `<component>-<number>`
+    needed = copies.get(component, 1)
     reads = _last_reads(recorded.final_reads, store)
-    failed = [
-        read for read in reads if not read.complete and read.instance not in recorded.settings.get("not_back", ())
-    ]
+    never_returned = recorded.settings.get("not_back", ())
+    failed = [read for read in reads if not read.complete and read.instance not in never_returned]
     gaps = [f"{store} on {read.instance} was not read completely: {read.why}" for read in failed]
     gaps += [f"{store} on {read.instance}: {read.removed_why}" for read in reads if read.removed]
     if len(reads) < needed:
@@ -271,26 +286,30 @@ def bounded_loss(
     if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
     on_servers = copies_of(recorded, checked_stores)
-    strange = any(copy.strange for copy in on_servers)
+    has_strange_ids = any(copy.strange for copy in on_servers)
     lost = {operation for copy in on_servers for operation in copy.lost}
-    farthest_ms, wrong_side = _distances(recorded, lost, side)
-    summary, facts = _loss_summary(recorded, on_servers, lost), [*_facts(on_servers)]
+    farthest_ms, on_wrong_side = _distances(recorded, lost, side)
+    summary = _loss_summary(recorded, on_servers, lost)
+    facts = list(_facts(on_servers))
+    unmeasured_failure = Finding("fail", None, summary, facts=facts)
+
     if farthest_ms == inf:
-        return Finding("fail", None, summary, facts=facts).plus("no fault hit that store")
-    extent = f"{summary}, up to {farthest_ms:g} ms {side} the fault"
+        return unmeasured_failure.plus("no fault hit that store")
     if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in checked_stores]):
-        return Finding("fail", None, summary, facts=facts).plus(f"older data is gone too: {'; '.join(gone)}")
+        return unmeasured_failure.plus(f"older data is gone too: {'; '.join(gone)}")
     if emptied := _vanished(recorded, checked_stores):
         return emptied
-    if strange or farthest_ms > bound or wrong_side:
-        other = "after" if side == "before" else "before"
-        on_wrong_side = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
-        figure = None if strange or wrong_side else farthest_ms  # the distance says nothing about these
-        return Finding("fail", figure, f"{extent} (allowed: {bound:g} ms){on_wrong_side}", facts=facts)
+
+    extent = f"{summary}, up to {farthest_ms:g} ms {side} the fault"
+    if has_strange_ids or farthest_ms > bound or on_wrong_side:
+        why = f"{extent} (allowed: {bound:g} ms)"
+        if on_wrong_side:
+            other_side = "after" if side == "before" else "before"
+            why += f"; {on_wrong_side} of them {other_side} the fault, where none may be lost"
+        figure = None if has_strange_ids or on_wrong_side else farthest_ms  # the distance says nothing about these
+        return Finding("fail", figure, why, facts=facts)
     if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in on_servers):
-        return Finding("fail", None, summary, facts=facts).plus(
-            "even our first write is gone, so older data may be gone too"
-        )
+        return unmeasured_failure.plus("even our first write is gone, so older data may be gone too")
     if gaps := [gap for store in checked_stores for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     return Finding("pass", farthest_ms, extent, facts=facts).plus(*caveats(recorded, checked_stores))
@@ -309,24 +328,30 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
 
     A write counts as acknowledged when its operation ends, because only then can the client rely on it.
     """
-    acknowledged = [op for op in recorded.written if op.id in lost]
-    if any(event.kind == MAINTENANCE for event in recorded.events):
-        return _from_interruptions(recorded, acknowledged), 0
-    if any("waves" in event.data for event in recorded.events):  # a storm
-        return _from_nearest_fault(recorded, acknowledged), 0
-    hit_at = recorded.proof.get("last_answer", recorded.hit_at)  # a provider may act long after its command
-    after = [milliseconds(op.end - hit_at) for op in acknowledged]
+    lost_writes = [op for op in recorded.written if op.id in lost]
+    is_maintenance = any(event.kind == MAINTENANCE for event in recorded.events)
+    if is_maintenance:
+        return _from_interruptions(recorded, lost_writes), 0
+    is_storm = any("waves" in event.data for event in recorded.events)
+    if is_storm:
+        return _from_nearest_fault(recorded, lost_writes), 0
+
+    # A cloud provider may act long after our command, so the victim's last answer dates the fault better.
+    hit_at = recorded.proof.get("last_answer", recorded.hit_at)
+    offsets_ms = [milliseconds(op.end - hit_at) for op in lost_writes]  # negative before the fault
     if side == "around":
-        return max(map(abs, after), default=0.0), 0
+        return max(map(abs, offsets_ms), default=0.0), 0
     if side == "before":
-        died = {name: recorded.killed_at(name) + recorded.unsure for name in {op.server for op in acknowledged}}
-        late = sum(op.end > died[op.server] for op in acknowledged)
-        return max((-ms for ms in after if ms <= 0), default=0.0), late
-    return max((ms for ms in after if ms > 0), default=0.0), sum(ms < -IN_FLIGHT_MS for ms in after)
+        servers = {op.server for op in lost_writes}
+        surely_dead_at = {server: recorded.killed_at(server) + recorded.unsure for server in servers}
+        too_late = sum(op.end > surely_dead_at[op.server] for op in lost_writes)
+        return max((-ms for ms in offsets_ms if ms <= 0), default=0.0), too_late
+    too_early = sum(ms < -IN_FLIGHT_MS for ms in offsets_ms)
+    return max((ms for ms in offsets_ms if ms > 0), default=0.0), too_early
 
 
 def moments_in(recorded: Round, store: str, *steps: str) -> list[int]:
-    """Return when the faults on this store's servers reached one of these steps, such as `bitten` (ns)."""
+    """Return when the faults on this store's servers reached one of these steps, such as `bitten`: took effect (ns)."""
     servers = {read.instance for read in recorded.final_reads if read.store == store}
     events = (event for step in steps for event in recorded.faults(step))
     return [event.at for event in events if servers.intersection(event.data.get("victims", ()))]
@@ -344,19 +369,27 @@ def _from_interruptions(recorded: Round, lost: list[Operation]) -> float:
 
     A maintenance has no single moment of a fault. If the store had neither, the distance counts from the round's end.
     """
-    stores, moments = {store_of(op.path) for op in lost}, []
+    stores = {store_of(op.path) for op in lost}
+    # The user's application may keep its data in any store, so every path counts if it has lost a write.
+    lost_by_application = any(store.startswith(OWN_PATH) for store in stores)
+    moments = []
     for path in recorded.recorded_paths:
-        if store_of(path) in stores or any(store.startswith(OWN_PATH) for store in stores):
-            moments += [op.start for last, op in pairwise(recorded.on(path)) if last.outcome == "ok" != op.outcome]
-            served = (op for op in recorded.on(path) if op.writes and op.outcome == "ok")
-            moments += [op.start for last, op in pairwise(served) if last.server != op.server]
+        if store_of(path) in stores or lost_by_application:
+            operations = recorded.on(path)
+            first_failures = [op for last, op in pairwise(operations) if last.outcome == "ok" and op.outcome != "ok"]
+            acknowledged = (op for op in operations if op.writes and op.outcome == "ok")
+            first_of_new_leaders = [op for last, op in pairwise(acknowledged) if last.server != op.server]
+            moments += [op.start for op in (*first_failures, *first_of_new_leaders)]
     moments = moments or [recorded.events[-1].at]
-    return max((milliseconds(min(abs(op.end - at) for at in moments)) for op in lost), default=0.0)
+    distances = (min(abs(op.end - at) for at in moments) for op in lost)
+    return max(map(milliseconds, distances), default=0.0)
 
 
-def _loss_summary(recorded: Round, found: list[Copy], lost: set[str]) -> str:
+def _loss_summary(recorded: Round, copies: list[Copy], lost: set[str]) -> str:
+    """Say how many writes were lost, which servers still have them, and which other ids are wrong."""
     acknowledged = sum(op.outcome == "ok" and not is_plain(op) for op in recorded.written)
-    strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in found for kind, ids in copy.kinds.items() if ids]
+    strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in copies for kind, ids in copy.kinds.items() if ids]
     ways = Counter(way_of(op.path) for op in recorded.written if op.id in lost)
     direct = f" ({ways[DIRECTLY]} {DIRECTLY})" if ways[DIRECTLY] else ""
-    return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}", *whereabouts(found), *strange])
+    total = f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}"
+    return "; ".join([total, *whereabouts(copies), *strange])

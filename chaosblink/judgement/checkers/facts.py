@@ -1,8 +1,9 @@
 """Defines a `Fact`: one thing that a checker found, as fields. It is put into words only at the end.
 
 Each kind of fact has an *exact* sentence, with milliseconds and error codes, for verdicts.json. Some also have a
-*plain* one for the report. `Fact.worded` fills in the braces, from the fact's fields and from a few clauses that it
-builds.
+*plain* one for the report. `Fact.worded` fills in the braces, from the fact's fields and from a few optional clauses,
+such as `{allowed}`. For example, `Fact(What.REDUNDANT, ms=4300)` is worded exactly as "full redundancy after 4300 ms",
+and plainly as "full redundancy after 4.3 s".
 """
 
 from __future__ import annotations
@@ -24,12 +25,14 @@ ONLY_AFTER_UNDO = "returned only after we undid the fault"
 NEVER = "did not return, even after we undid the fault"
 WEAKER = "weaker evidence"
 _CONNECTIONS = {"persistent": "open connections", "fresh": "new connections"}
+"""Plain words for the second part of a client's path, as in `vault/fresh`."""
 _CODES = {
     **dict.fromkeys(("deadline", "timeout"), "timed out"),
     **dict.fromkeys(("refused", "connect"), "could not connect"),
     "deadline-before-sending": "timed out waiting for a connection",
     "too slow": "took too long",
 }
+"""Plain words for our clients' error codes."""
 
 
 class Wording(Enum):
@@ -41,7 +44,9 @@ class Wording(Enum):
     def __new__(cls, exact: str, plain: str = "") -> Self:
         """Number the kinds, so that two may share a sentence."""
         kind = object.__new__(cls)
-        kind._value_, kind.exact, kind.plain = len(cls.__members__), exact, plain or exact
+        kind._value_ = len(cls.__members__)
+        kind.exact = exact
+        kind.plain = plain or exact
         return kind
 
 
@@ -140,15 +145,25 @@ class Errors(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def worded(self, plain: bool) -> str:
         """Return `4 x password:deadline`, or plainly `4 timed out at the password step`."""
-        step, _, code = self.reason.rpartition(":")
         cause = f'"{self.said}"' if self.said else self.reason
-        aside = self.reason if self.said and self.reason not in self.said else self.request
-        more = f" ({aside})" if aside else ""
+        answer_hides_reason = self.said and self.reason not in self.said
+        aside = self.reason if answer_hides_reason else self.request
+        in_brackets = f" ({aside})" if aside else ""
         if not plain:
-            return f"{self.count} x {cause}{more}"
-        known = f"got HTTP {code}" if step and len(code) == 3 and code.isdigit() else _CODES.get(code)
-        where = "" if step in ("", "status") else f" at the {step} step"
-        return f"{self.count:,} {known + where if known and not self.said else f'failed with {cause}'}{more}"
+            return f"{self.count} x {cause}{in_brackets}"
+        if not self.said and (plain_reason := _plain_reason(self.reason)):
+            return f"{self.count:,} {plain_reason}{in_brackets}"
+        return f"{self.count:,} failed with {cause}{in_brackets}"
+
+
+def _plain_reason(reason: str) -> str:
+    """Put a reason such as `password:deadline` or `status:503` into words; empty if its code is not a common one."""
+    step, _, code = reason.rpartition(":")
+    is_http_status = step and len(code) == 3 and code.isdigit()
+    words = f"got HTTP {code}" if is_http_status else _CODES.get(code, "")
+    if not words or step in ("", "status"):
+        return words
+    return f"{words} at the {step} step"
 
 
 def errors_of(operations: Iterable[Operation], most: int = 3) -> list[Errors]:
@@ -162,7 +177,11 @@ def errors_of(operations: Iterable[Operation], most: int = 3) -> list[Errors]:
 
 
 class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One thing that a checker found. `was_ms` is the earlier time that `ms` follows or is compared with."""
+    """One thing that a checker found. The sentence of its kind (`what`) shows which fields it uses.
+
+    `count` out of `of` items were affected. `other` is a second server. `was_ms` is the earlier time that `ms` follows
+    or is compared with, and `limit_ms` is the bound. `wave` is the number of the wave of faults, if there are several.
+    """
 
     what: Wording
     clients: Sequence[str] = ()
@@ -191,24 +210,31 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def worded(self, plain: bool) -> str:
         """Return the fact as a sentence: the plain one for readers, or the exact one."""
-        words = msgspec.structs.asdict(self) | {"fact": self}
+        words = msgspec.structs.asdict(self)
+        for key in ("ms", "was_ms", "limit_ms"):
+            words[key] = seconds(words[key]) if plain else f"{words[key] or 0:g} ms"
         words |= {
-            key: seconds(words[key]) if plain else f"{words[key] or 0:g} ms" for key in ("ms", "was_ms", "limit_ms")
-        }
-        words |= {
+            "fact": self,  # for a sentence that formats a field itself
             "clients": names([*map(_plain_client, self.clients)] if plain else self.clients),
             "ids": names(self.ids),
+            "detail": self.plain_detail if plain and self.plain_detail else self.detail,
+            "returned": ONLY_AFTER_UNDO if self.needed_undo else NEVER,
+            # Each of these clauses is empty if it does not apply.
             "errors": f": {', '.join(each.worded(plain) for each in self.errors)}" if self.errors else "",
             "allowed": "" if self.limit_ms is None else f" (allowed: {words['limit_ms']})",
             "again": "" if self.ms == self.was_ms else f" but failed again: unavailable for {words['ms']} in total",
             "later": f", but later unavailable for {words['ms']}" if self.ms else "",
-            "detail": (plain and self.plain_detail) or self.detail,
-            "returned": ONLY_AFTER_UNDO if self.needed_undo else NEVER,
             "because": self.detail and f": {self.detail}",
         }
-        for_readers = (self.was_ms == 0 and _WITHOUT_A_WAIT.get(self.what)) or self.what.plain
-        sentence = (for_readers if plain else self.what.exact).format_map(words)
+        sentence = self._template(plain).format_map(words)
         return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
+
+    def _template(self, plain: bool) -> str:
+        if not plain:
+            return self.what.exact
+        if self.was_ms == 0 and self.what in _WITHOUT_A_WAIT:
+            return _WITHOUT_A_WAIT[self.what]
+        return self.what.plain
 
 
 def names(offenders: Sequence[str]) -> str:
@@ -221,10 +247,14 @@ def seconds(ms: Any) -> str:
     """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
     if not isinstance(ms, int | float) or not math.isfinite(ms):
         return "no limit"
-    return f"{math.ceil(ms)} ms" if 0 < ms < 100 else f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
+    if 0 < ms < 100:
+        return f"{math.ceil(ms)} ms"
+    tenths = math.ceil(ms / 100 - 1e-6)  # a floating-point error must not add a tenth
+    return f"{tenths / 10:g} s"
 
 
 def _plain_client(path: str) -> str:
+    """Name a client for readers: the user's application by its own name, and ours by store and kind of connection."""
     store, _, kind = path.partition("/")
     if store.startswith(OWN_PATH):
         return store.removeprefix(OWN_PATH)

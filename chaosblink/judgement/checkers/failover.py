@@ -1,7 +1,11 @@
 """Counts leader changes: one if the fault hits a leader, otherwise none. Also checks that the old leader steps down.
 
-`leaders` supplies the evidence. There, a *term* is one server's time as leader, and a *claim* is its answer that it
-leads. t0 is the moment at which the fault took effect.
+Each checker judges one round, whose fault took effect at t0. Times are in ns unless their name says otherwise.
+
+`leaders.peers` supplies the evidence about the servers of one store. Our *observer* keeps asking each server for its
+role; the role is empty if no answer came. A *claim* is a server's answer that it leads. A *term* is one server's time
+as leader, from `since` to `last`, and its *signs* are its claims and acknowledged writes. A term `lasts` if it was
+still going on when the recording ended. `watched` has the terms of the servers that the observer asks.
 """
 
 from __future__ import annotations
@@ -54,16 +58,18 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     if changes > bound:
         fact = Fact(What.FAILOVERS, count=changes, ids=failover.promotions, detail=" then ".join(failover.promotions))
         return Finding.of("fail", changes, fact)
+
     outcome: str = failover.kind
     if outcome == "restarted in place":  # or the leader outlasted a fault that did not end it
         outcome = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
     summary = f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
-    healed = recorded.reverted or 0
-    for both in group.at_once:
-        late = [op for op in both.old_writes if op.start > healed and not is_plain(op)]
-        if both.to_the_end or (returns and late):
-            detail = f"{summary}, but the old leader went on: {both}"
-            fact = Fact(What.KEPT_LEADING, server=both.old, other=both.new, ms=both.ms, detail=detail)
+
+    fault_ended = recorded.reverted or 0
+    for overlap in group.at_once:  # each is a time in which two servers led
+        confirmed_after_fault = any(op.start > fault_ended and not is_plain(op) for op in overlap.old_writes)
+        if overlap.to_the_end or (returns and confirmed_after_fault):
+            detail = f"{summary}, but the old leader went on: {overlap}"
+            fact = Fact(What.KEPT_LEADING, server=overlap.old, other=overlap.new, ms=overlap.ms, detail=detail)
             return Finding.of("fail", changes + 1, fact)
     if why := _open_end(recorded, group):
         return unknown(f"{summary}, but {why}")
@@ -83,50 +89,67 @@ def leadership(recorded: Round, returns: bool = False) -> Failover:
 
 
 def _failover(group: Peers, t0: int, returns: bool) -> Failover:
+    """Work out which servers took over after t0. `returns` is as in `check`."""
     old = group.leader_at(t0)
     if old is None:
         return Failover("unknown", [], why="no leader was recorded before the fault")
-    judged_by_writes = returns or (bool(old.writes) and not group.nameless)
+    # A lack of writes proves a claim harmless only if the acknowledgements say which server gave them.
+    writes_name_their_server = bool(old.writes) and not group.nameless
+    judged_by_writes = returns or writes_name_their_server
 
-    def idle(term: Term) -> bool:
+    def is_harmless_claim(term: Term) -> bool:
         """Return whether the old leader only claimed to lead for a while, and confirmed no write."""
         return judged_by_writes and term.server == old.server and not term.confirmed and not group.lasts(term)
 
-    led = [term for term in _succession(group, old, t0) if not idle(term)] or [old.after(t0)]
-    if len(led) > 1 and _was_only_slow(group, old, led[0], t0):
-        del led[0]
-    if not led[-1].signs:
+    terms = [term for term in _succession(group, old, t0) if not is_harmless_claim(term)]
+    if not terms:  # no server took over, so the old term went on
+        terms = [old.after(t0)]
+    if len(terms) > 1 and _was_only_slow(group, old, terms[0], t0):
+        del terms[0]
+    final = terms[-1]
+    if not final.signs:
         return Failover("unknown", [], why="no leader was recorded after the fault")
-    promotions = [term.server for term in led]
+
+    promotions = [term.server for term in terms]
     kind: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
     if len(promotions) > 1:
         kind = "several failovers"
     elif promotions == [old.server]:
         kind = "restarted in place"
-    began = led[-1].claims[0].start if led[-1].claims else led[-1].since
-    return Failover(kind, promotions, promotions[-1], milliseconds(began - t0))
+    began = final.claims[0].start if final.claims else final.since
+    return Failover(kind, promotions, new_leader=final.server, new_leader_ms=milliseconds(began - t0))
 
 
 def _was_only_slow(group: Peers, old: Term, back: Term, t0: int) -> bool:
     """Return whether the old leader's return only ended a series of timeouts: the same process still led."""
     if back.server != old.server or not back.claims:
         return False
-    answers = group.answers[old.server]
-    before = [each for each in answers if each.at <= t0 and each.data["role"]][-1:]
-    meanwhile = [each for each in answers if each.at > t0 and asked(each) <= back.claims[0].start]
-    identities = {(each.data["role"], each.data.get("identity")) for each in before + meanwhile if each.data["role"]}
-    timed_out = all(each.data["role"] or each.data.get("down") is False for each in meanwhile)
-    return bool(before) and timed_out and len(identities) == 1 and bool(before[0].data.get("identity"))
+    queries = group.answers[old.server]
+    answered_before = [each for each in queries if each.at <= t0 and each.data["role"]]
+    if not answered_before:
+        return False
+    last_before = answered_before[-1]
+    meanwhile = [each for each in queries if each.at > t0 and asked(each) <= back.claims[0].start]
+    only_timed_out = all(each.data["role"] or each.data.get("down") is False for each in meanwhile)
+
+    # A server's `identity` tells its processes apart.
+    answered = [each for each in (last_before, *meanwhile) if each.data["role"]]
+    roles_and_processes = {(each.data["role"], each.data.get("identity")) for each in answered}
+    is_same_process = len(roles_and_processes) == 1 and bool(last_before.data.get("identity"))
+    return only_timed_out and is_same_process
 
 
 def _succession(group: Peers, old: Term, t0: int) -> list[Term]:
     """Return one term for each takeover after t0, including the old leader's return after an absence."""
-    led = [term for term in (*group.watched, _comeback(group, old, t0)) if term.signs and term.since > t0]
-    led.sort(key=lambda term: term.since)
-    if led and not group.lasts(led[-1]):  # the lead may have fallen back to a server that never gave it up
-        stayed = (term.after(led[-1].last) for term in group.watched if group.lasts(term) and term not in led)
-        led += [term for term in stayed if term.signs]
-    return [next(same) for _, same in groupby(led, key=lambda term: term.server)]
+    candidates = (*group.watched, _comeback(group, old, t0))
+    terms = [term for term in candidates if term.signs and term.since > t0]
+    terms.sort(key=lambda term: term.since)
+    if terms and not group.lasts(terms[-1]):  # the lead may have fallen back to a server that never gave it up
+        still_leading = [term for term in group.watched if group.lasts(term) and term not in terms]
+        remainders = [term.after(terms[-1].last) for term in still_leading]
+        terms += [term for term in remainders if term.signs]
+    # Consecutive terms of one server count as one takeover.
+    return [next(consecutive) for _, consecutive in groupby(terms, key=lambda term: term.server)]
 
 
 def _comeback(group: Peers, old: Term, t0: int) -> Term:
@@ -154,15 +177,20 @@ def only_restarted(recorded: Round) -> bool:
 
 def unreplaced_ms(recorded: Round) -> float:
     """Return how long the fault lasted if it hit the leader and no other server led before its end, otherwise 0."""
-    t0, ended, group = recorded.t0, recorded.reverted, peers(recorded)
-    if t0 is None or ended is None or (old := group.leader_at(t0)) is None:
+    t0 = recorded.t0
+    fault_ended = recorded.reverted
+    group = peers(recorded)
+    if t0 is None or fault_ended is None:
         return 0.0
-    replaced = any(t0 < term.since <= ended for term in group.watched if term.server != old.server)
-    return milliseconds(ended - t0) if old.server in recorded.settings.get("victims", []) and not replaced else 0.0
+    old = group.leader_at(t0)
+    if old is None or old.server not in recorded.settings.get("victims", []):
+        return 0.0
+    was_replaced = any(t0 < term.since <= fault_ended for term in group.watched if term.server != old.server)
+    return 0.0 if was_replaced else milliseconds(fault_ended - t0)
 
 
 def roles_under_fault(recorded: Round) -> list[Event]:
-    """Return the role events of the store under fault; if it has sets, only those of the victim's set."""
+    """Return the role events of the store under fault; of a sharded component, only the victim's shard."""
     return roles_by_store(recorded).get(recorded.store, [])
 
 
@@ -173,20 +201,28 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     With `returns`, the old leader may come back and claim to lead. That is no change if it confirms no write, and gives
     up while its successor still leads.
     """
+    # `led` is the component whose leaders the round is about. Each of its sets (shards) is a store of its own.
     stores = [store for store, roles in roles_by_store(recorded).items() if roles[0].data["component"] == recorded.led]
-    changes, gaps = [], []
-    for group in (peers(recorded, store) for store in stores):
+    changes: list[tuple[str, str]] = []
+    gaps = []
+    for store in stores:
+        group = peers(recorded, store)
         old = group.leader_at(recorded.hit_at)
         if old is None or not any(term.last > recorded.hit_at for term in group.watched):
             gaps.append(f"no leader of {group.store} was recorded {'after' if old else 'before'} the fault")
             continue
         terms = _succession(group, old, recorded.hit_at)
-        led = [old.server, *(term.server for term in terms if not (returns and _is_stale_claim(group, old, term)))]
-        changes += [(before, after) for before, after in pairwise(led) if after != before]
-        gaps += filter(None, [_open_end(recorded, group)])
-    moves = names([" to ".join(each) for each in changes])
+        if returns:
+            terms = [term for term in terms if not _is_stale_claim(group, old, term)]
+        leaders = [old.server, *(term.server for term in terms)]
+        changes += [(before, after) for before, after in pairwise(leaders) if after != before]
+        if why := _open_end(recorded, group):
+            gaps.append(why)
+
+    moves = names([f"{before} to {after}" for before, after in changes])
     if len(changes) > bound:
-        was_hit = changes[0][0] in recorded.settings.get("victims", [])
+        first_replaced, _ = changes[0]
+        was_hit = first_replaced in recorded.settings.get("victims", [])
         what = What.LEADER_CHANGED if was_hit else What.BYSTANDER_REPLACED
         return Finding.of("fail", len(changes), Fact(what, count=len(changes), detail=moves))
     if gaps or not stores:
@@ -212,8 +248,9 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     refuses connections. A query that times out proves nothing. If the successor takes over only after the fault ends,
     the time counts from the takeover.
     """
-    healed, group = recorded.reverted, peers(recorded)
-    if healed is None:
+    fault_ended = recorded.reverted
+    group = peers(recorded)
+    if fault_ended is None:
         return unknown("the end of the fault was not recorded")
     old = group.leader_at(recorded.hit_at)
     if old is None:
@@ -222,32 +259,48 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     if not successors:
         why = _open_end(recorded, group)
         return unknown(why) if why else Finding("pass", 0.0, "no other server led during the fault")
-    replaced = max(healed, successors[0].since)
-    since = "the fault" if replaced == healed else "it was replaced"
-    beside = max((both.start for both in group.at_once if old.server in both.servers), default=old.since)
-    last = [term for term in group.watched if term.server == old.server and term.since <= beside][-1]
-    led_ms = milliseconds(last.last - replaced)
-    if group.lasts(last) and last.last > successors[0].since:
+
+    takeover = successors[0].since
+    term = _last_contested_term(group, old)
+    if group.lasts(term) and term.last > takeover:
         return Finding.of("fail", None, Fact(What.STILL_CLAIMING, server=old.server))
-    deadline = replaced + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
-    if late := last.after(deadline).writes:  # without a figure, slowness cannot excuse it
-        until = milliseconds(late[-1].start - replaced)
-        return Finding.of("fail", None, Fact(What.KEPT_WRITING, server=old.server, ms=until, detail=since))
-    proof = next(
-        (event for event in group.answers[old.server] if event.at > last.last and _is_not_leading(event)), None
-    )
-    took = milliseconds(proof.at - replaced) if proof else led_ms
-    if led_ms > bound or (proof and group.says_it_leads(old.server, proof.at - 1) and took > bound):
-        return Finding.of("fail", took, Fact(What.KEPT_CLAIMING, server=old.server, ms=took, detail=since))
-    if not proof or took > bound:
-        return unknown(f"{old.server} gave no answer in time, so it may still have led {bound:g} ms after {since}")
-    if last.last <= replaced:
-        return Finding("pass", 0.0, f"the old leader was seen to lead no more {max(took, 0):g} ms after {since}")
-    return Finding("pass", took, f"the old leader stepped down {took:g} ms after {since}")
+    if takeover > fault_ended:
+        return _judge_end_of_term(group, term, bound, start=takeover, start_name="it was replaced")
+    return _judge_end_of_term(group, term, bound, start=fault_ended, start_name="the fault")
+
+
+def _last_contested_term(group: Peers, old: Term) -> Term:
+    """Return the old leader's last term beside another leader, or else its term at t0. A re-election does not count."""
+    last_overlap = max((overlap.start for overlap in group.at_once if old.server in overlap.servers), default=old.since)
+    return [term for term in group.watched if term.server == old.server and term.since <= last_overlap][-1]
+
+
+def _judge_end_of_term(group: Peers, term: Term, bound: float, start: int, start_name: str) -> Finding:
+    """Judge whether a term provably ended within `bound` ms after `start`. Sentences call that moment `start_name`."""
+    server = term.server
+    deadline = start + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
+    if late_writes := term.after(deadline).writes:
+        until_ms = milliseconds(late_writes[-1].start - start)
+        # The finding gets no figure, so that a slow machine cannot excuse it.
+        return Finding.of("fail", None, Fact(What.KEPT_WRITING, server=server, ms=until_ms, detail=start_name))
+
+    led_ms = milliseconds(term.last - start)
+    proof = next((event for event in group.answers[server] if event.at > term.last and _is_not_leading(event)), None)
+    took_ms = milliseconds(proof.at - start) if proof else led_ms
+    claimed_until_proof = proof and group.says_it_leads(server, proof.at - 1)
+    if led_ms > bound or (claimed_until_proof and took_ms > bound):
+        return Finding.of("fail", took_ms, Fact(What.KEPT_CLAIMING, server=server, ms=took_ms, detail=start_name))
+    if not proof or took_ms > bound:
+        return unknown(f"{server} gave no answer in time, so it may still have led {bound:g} ms after {start_name}")
+    if term.last <= start:
+        why = f"the old leader was seen to lead no more {max(took_ms, 0):g} ms after {start_name}"
+        return Finding("pass", 0.0, why)
+    return Finding("pass", took_ms, f"the old leader stepped down {took_ms:g} ms after {start_name}")
 
 
 def _is_not_leading(answer: Event) -> bool:
     """Return whether a role event shows that its server did not lead: it followed, or it was down."""
     if answer.data["role"]:
         return not says_it_leads(answer)
-    return bool(answer.data.get("down", answer.at - asked(answer) < TURNED_AWAY_NS))
+    failed_promptly = answer.at - asked(answer) < TURNED_AWAY_NS
+    return bool(answer.data.get("down", failed_promptly))

@@ -20,7 +20,7 @@ from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome,
 from chaosblink.recording.clients import TOO_SLOW, Client
 
 RETRY_NS = 1_100_000_000
-"""A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
+"""A client that tries again within this time after a failure is still waiting; libraries pause for up to 1 s."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,17 +94,23 @@ def _of_prober(client: Client, t0: int) -> Failures:
         return Failures(why=f"no operation on {client.path} after the fault")
     recovered_at, why = _first_window(after, client.path)
     bad = [op for op in after if op.outcome != "ok"]
-    if recovered_at is None:
-        until = bad[-1].start if bad else t0
-    else:
-        until = recovered_at if bad and bad[0].start < recovered_at else t0
+    if not bad:
+        failing_until = t0
+    elif recovered_at is None:
+        failing_until = bad[-1].start
+    elif bad[0].start < recovered_at:
+        failing_until = recovered_at
+    else:  # it had a whole window before its first bad operation
+        failing_until = t0
     down_at_end = after[-1].outcome != "ok"
+    if down_at_end and not why:
+        why = f"{client.path} was back but failed again until the end"
     return Failures(
         recovered=recovered_at is not None,
-        recovery_ms=milliseconds(until - t0),
+        recovery_ms=milliseconds(failing_until - t0),
         recovered_at=recovered_at,
         down_at_end=down_at_end,
-        why=why or (f"{client.path} was back but failed again until the end" if down_at_end else ""),
+        why=why,
         spans=after_t0(bad_series(client, after), t0),
         failed=len(bad),
         operations=len(after),
@@ -113,11 +119,12 @@ def _of_prober(client: Client, t0: int) -> Failures:
 
 def _first_window(after: list[Operation], path: str) -> tuple[int | None, str]:
     """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
-    every = by_outcome(after)
-    for series, following in pairwise([*every, after[-1:]]):
+    all_series = by_outcome(after)
+    # A series lasts until the next one begins. The last series lasts until its own last operation begins.
+    for series, following in pairwise([*all_series, after[-1:]]):
         if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
             return min(op.end for op in series), ""
-    last = every[-1]
+    last = all_series[-1]
     if last[0].outcome != "ok":
         return None, f"{path} did not recover"
     seconds = (last[-1].start - last[0].start) / 1e9
@@ -133,7 +140,8 @@ def _series_of_prober(operations: Sequence[Operation]) -> list[Span]:
     next_success = None
     for series in reversed(by_outcome(operations)):
         if series[0].outcome == "ok":
-            next_success = min(*(op.end for op in series), next_success or series[0].end)
+            first_answer = min(op.end for op in series)
+            next_success = min(first_answer, next_success) if next_success else first_answer
             continue
         end = next_success or max(op.end for op in series)
         spans.append((series[0].start, max(end, series[0].start)))
@@ -149,18 +157,22 @@ def _of_waiting(client: Client, t0: int) -> Failures:
     if not after:
         return Failures(why=f"no operation of {client.title} after the fault")
     series = [(max(start, t0), end) for start, end in bad_series(client, after)]
-    spans = joined([(t0, t0), *series], SHORTEST_NS)
+    # With an empty span at t0, the first joined span ends where the first 3 s without a bad operation begin.
+    spans = joined([(t0, t0), *series], gap_ns=SHORTEST_NS)
+    _, back_at = spans[0]
+    watched_ns = max(op.end for op in after) - back_at
+
     last_of_request = {op.request: op for op in after}
     down = [name for name in client.by_request() if name in last_of_request and last_of_request[name].outcome != "ok"]
-    back = spans[0][1]
-    watched = max(op.end for op in after) - back
-    why = f"{described(client, down[0])} did not recover" if down else ""
-    if not why and watched < SHORTEST_NS:
-        why = f"the recording ends too soon after {client.title} was back ({watched / 1e9:.1f} s)"
+    why = ""
+    if down:
+        why = f"{described(client, down[0])} did not recover"
+    elif watched_ns < SHORTEST_NS:
+        why = f"the recording ends too soon after {client.title} was back ({watched_ns / 1e9:.1f} s)"
     return Failures(
-        recovered=watched >= SHORTEST_NS,
-        recovery_ms=milliseconds(back - t0),
-        recovered_at=back,
+        recovered=watched_ns >= SHORTEST_NS,
+        recovery_ms=milliseconds(back_at - t0),
+        recovered_at=back_at,
         down_at_end=bool(down),
         why=why,
         spans=after_t0([(start, end) for start, end in spans if end > start], t0),
@@ -172,7 +184,8 @@ def _of_waiting(client: Client, t0: int) -> Failures:
 def _series_of_waiting(operations: list[Operation], arrives: bool) -> list[Span]:
     """Return the span of each series of bad operations, including a prompt retry after its last failure.
 
-    If people keep arriving, a later person's success ends the span, as for a prober, although earlier ones still wait.
+    `arrives` is true for Locust if its simulated people arrive at a fixed rate. A later person's success then ends the
+    span, as for a prober, although earlier people still wait.
     """
     spans: list[Span] = []
     last_bad = None
@@ -180,8 +193,12 @@ def _series_of_waiting(operations: list[Operation], arrives: bool) -> list[Span]
         if series[0].outcome != "ok":
             spans.append((series[0].start, max(op.end for op in series)))
             last_bad = series[-1]
-        elif last_bad and arrives and (served := min(op.end for op in series)) < spans[-1][1]:
-            spans[-1] = (spans[-1][0], served)
-        elif last_bad and last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS:
-            spans[-1] = (spans[-1][0], max(spans[-1][1], series[0].end))
+        elif last_bad:  # these successes may move the end of the span before them
+            start, end = spans[-1]
+            first_answer = min(op.end for op in series)
+            is_prompt_retry = last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS
+            if arrives and first_answer < end:
+                spans[-1] = (start, first_answer)
+            elif is_prompt_retry:
+                spans[-1] = (start, max(end, series[0].end))
     return spans

@@ -1,7 +1,9 @@
 """Defines a checker, and the `Finding` that it returns.
 
 A checker is a function that judges one recorded round (one injected fault) against the bound of one promise, such as
-"writes are back within 8 s". The findings of all rounds make up the verdict on that promise.
+"writes are back within 8 s". The findings of all rounds make up the verdict on that promise. A finding's *figure* is
+the number that it measured. It is "not timed" if it missed its bound, but our own machine was too slow to blame the
+platform.
 """
 
 from __future__ import annotations
@@ -111,6 +113,7 @@ class Checker:
     """Whether runs are compared by its figure. False for a setting, a repeated figure, or one about our clients."""
 
     def __post_init__(self) -> None:
+        """Make `kind` and TIMING agree, because a checker need declare only one of them."""
         if self.TIMING and self.kind is Kind.OTHER:
             self.kind = Kind.TIME
         self.TIMING = self.kind in _TIMES
@@ -139,6 +142,18 @@ def checks(
     sampled: bool = True,
 ) -> Callable[[Callable[..., Finding]], Checker]:
     """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker`."""
-    return lambda judge: Checker(
-        judge, needs, timing, wrong_data, counts_losses, kind, has_formula, needs_servers, sampled
-    )
+
+    def decorate(judge: Callable[..., Finding]) -> Checker:
+        return Checker(
+            judge,
+            NEEDS=needs,
+            TIMING=timing,
+            wrong_data=wrong_data,
+            counts_losses=counts_losses,
+            kind=kind,
+            has_formula=has_formula,
+            needs_servers=needs_servers,
+            sampled=sampled,
+        )
+
+    return decorate

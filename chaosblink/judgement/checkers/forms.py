@@ -29,5 +29,6 @@ def form_logins(recorded: Round, bound: float) -> Finding:
         return Finding.of("fail", None, Fact(What.FORMS_DOWN_BEFORE), summary)
     if logins[-1].outcome != "ok":
         return Finding.of("fail", None, Fact(What.FORMS_NOT_BACK), summary)
-    down = milliseconds(max([t0, *(op.start for op in failed)]) - t0)
-    return Finding.of("pass" if down <= bound else "fail", down, summary)
+    last_failure = max([t0, *(op.start for op in failed)])
+    down_ms = milliseconds(last_failure - t0)
+    return Finding.of("pass" if down_ms <= bound else "fail", down_ms, summary)

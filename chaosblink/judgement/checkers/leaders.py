@@ -4,8 +4,9 @@ A server leads while it says so or acknowledges writes. Its term ends only when 
 silent server may still lead. Each piece of evidence was true at some moment between its start and its end. One piece
 therefore comes after another only if it started after the other had ended.
 
-The observer is our process that keeps asking each server for its role. A confirmed write waits until a replica has it,
-and a plain write does not.
+The observer is our process that keeps asking each server for its role. Each query becomes a `role` event, whose role is
+empty if no answer came. A confirmed write waits until a replica has it, and a plain write does not. A store is one
+replicated data set. The checkers of failovers and split brains start with `peers`.
 """
 
 from __future__ import annotations
@@ -83,7 +84,8 @@ class Term:
 
     def acknowledged_within(self, start: int, end: int) -> bool:
         """Return whether the server acknowledged a write that began and ended between `start` and `end` (ns)."""
-        first, last = (bisect_left(self.writes, at, key=lambda op: op.start) for at in (start, end))
+        first = bisect_left(self.writes, start, key=lambda op: op.start)
+        last = bisect_left(self.writes, end, key=lambda op: op.start)
         return any(op.end <= end for op in self.writes[first:last])
 
     def after(self, moment: int) -> Term:
@@ -110,6 +112,7 @@ class TwoLeaders:
     through_paths: int = 0
     """How many writes the user's applications acknowledged meanwhile. They do not say which server took them."""
     lost_through_paths: int = 0
+    """How many of those were lost."""
 
     @property
     def servers(self) -> tuple[str, str]:
@@ -155,20 +158,23 @@ class Peers:
         self.through_paths: Callable[[], dict[Operation, bool]] = dict
         """Returns the writes that the user's applications acknowledged, and whether each is lost."""
         self._refused = [op for op in writes if op.outcome == "fail" and op.server]
-        known: dict[object, str] = {}
+        self.named: dict[object, str] = {}
+        """The server behind each identity. An acknowledgement may name its server by the identity that it reports."""
         for event in sorted(roles, key=lambda event: event.at):
             self.answers.setdefault(event.data["instance"], []).append(event)
-            known[event.data.get("identity")] = event.data["instance"]
-        self.named = known
-        """The server behind each identity."""
-        written = defaultdict(list)
+            self.named[event.data.get("identity")] = event.data["instance"]
+
+        writes_by_server = defaultdict(list)
         for op in self.writes:
-            written[known.get(op.server, op.server)].append(op)
-        self.nameless = written.pop("", [])
+            writes_by_server[self.named.get(op.server, op.server)].append(op)
+        self.nameless = writes_by_server.pop("", [])
         """The acknowledgements that do not say which server gave them."""
-        servers = dict.fromkeys([*self.answers, *written])
-        found = [term for name in servers for term in _terms(name, self.answers.get(name, []), written[name])]
-        self.terms = sorted(found, key=lambda term: term.since)
+
+        self.terms: list[Term] = []
+        """The terms of all servers, in the order in which they began."""
+        for server in dict.fromkeys([*self.answers, *writes_by_server]):
+            self.terms += _terms(server, self.answers.get(server, []), writes_by_server[server])
+        self.terms.sort(key=lambda term: term.since)
         self.watched = [term for term in self.terms if term.server in self.answers]
         """The terms of the servers that the observer queries. Any other server name may be an alias of one of them."""
         self.end = max((answers[-1].at for answers in self.answers.values()), default=0)
@@ -188,9 +194,9 @@ class Peers:
 
     def lasts(self, term: Term) -> bool:
         """Return whether a term was still going on when the recording ended."""
-        claims = says_it_leads(last := self.answers[term.server][-1])
-        recent = self.end - (last.at if claims else term.last) <= RECENT_NS
-        return recent and not self.follows_after(term)
+        last_answer = self.answers[term.server][-1]
+        last_seen_leading = last_answer.at if says_it_leads(last_answer) else term.last
+        return self.end - last_seen_leading <= RECENT_NS and not self.follows_after(term)
 
     def follows_after(self, term: Term) -> Event | None:
         """Return the answer that ended a term; None if the server never said that it follows."""
@@ -205,44 +211,63 @@ class Peers:
 
     def unheard(self, victims: Iterable[str]) -> str:
         """Return why the final role of some server is unknown, ignoring the victims; empty if all roles are known."""
-        if self.answers and max((op.start for op in self.writes), default=0) - self.end > RECENT_NS:
+        last_write = max((op.start for op in self.writes), default=0)
+        if self.answers and last_write - self.end > RECENT_NS:
             return f"the observer stopped asking {self.store} while clients still wrote"
         silent = []
         for server in sorted(self.answers.keys() - set(victims)):
-            answers = self.answers[server]
-            heard = (event.at for event in answers if event.data["role"] or event.data.get("down"))
-            if answers[-1].at - max(heard, default=answers[0].at) > RECENT_NS:
+            queries = self.answers[server]
+            conclusive = (event.at for event in queries if event.data["role"] or event.data.get("down"))
+            last_heard = max(conclusive, default=queries[0].at)
+            if queries[-1].at - last_heard > RECENT_NS:
                 silent.append(server)
         return f"the observer got no more answers from {names(silent)}, whose role is unknown" if silent else ""
 
     @cached_property
     def at_once(self) -> list[TwoLeaders]:
         """The periods in which two servers certainly led at once, in order of time."""
-        pairs = (pair for pair in combinations(self.watched, 2) if pair[0].last > pair[1].since)
-        return sorted(filter(None, (self._both(*pair) for pair in pairs)), key=lambda both: both.start)
+        overlaps = [self._overlap(old, new) for old, new in combinations(self.watched, 2) if old.last > new.since]
+        return sorted(filter(None, overlaps), key=lambda overlap: overlap.start)
 
-    def _both(self, old: Term, new: Term) -> TwoLeaders | None:
-        """Return the time in which both terms certainly ran; None if there was none. `old` began first."""
-        late = old.after(new.since)
-        carried_on = self.says_it_leads(old.server, new.since)
-        if old.server == new.server or not (carried_on or late.since < new.last or self.lasts(new)):
+    def _overlap(self, old: Term, new: Term) -> TwoLeaders | None:
+        """Return the time in which both terms certainly ran; None if there was none.
+
+        `old` began first, and has a sign after `new` began.
+        """
+        rest_of_old = old.after(new.since)
+        old_kept_claiming = self.says_it_leads(old.server, new.since)
+        if old.server == new.server:
             return None
+        if not (old_kept_claiming or rest_of_old.since < new.last or self.lasts(new)):
+            return None  # the old leader may have returned only after the new term had ended
 
         # It begins with the new term, unless the old leader was away then. In that case, it begins at its next sign.
-        heard = min(sign.end for sign in old.signs if sign.end > new.since)
-        was_down = any(new.since < each.at < heard and each.data.get("down") for each in self.answers[old.server])
-        start = new.since if carried_on and not was_down else heard
-        old_until, new_until = (max(sign.until for sign in term.signs) for term in (old, new))
-        end = max(start, old_until if self.lasts(new) else min(old_until, new_until))
+        next_sign = min(sign.end for sign in old.signs if sign.end > new.since)
+        was_down = any(new.since < each.at < next_sign and each.data.get("down") for each in self.answers[old.server])
+        start = new.since if old_kept_claiming and not was_down else next_sign
+
+        # It ends with the first of the two terms to end.
+        old_until = max(sign.until for sign in old.signs)
+        new_until = max(sign.until for sign in new.signs)
+        first_end = old_until if self.lasts(new) else min(old_until, new_until)
+        end = max(start, first_end)
 
         to_the_end = self.lasts(old) and self.lasts(new)
-        old_writes = [op for op in late.writes if op.start <= end]
-        certain = old.last if old_writes and not to_the_end else end
-        new_writes = [op for op in new.writes if start <= op.end <= certain]
-        ms = milliseconds(end - start)
-        lost = [is_lost for op, is_lost in self.through_paths().items() if start <= op.start and op.end <= end]
-        both = TwoLeaders(self.store, old.server, new.server, start, ms, old_writes, new_writes, to_the_end)
-        return replace(both, through_paths=len(lost), lost_through_paths=sum(lost))
+        old_writes = [op for op in rest_of_old.writes if op.start <= end]
+        old_surely_led_until = old.last if old_writes and not to_the_end else end
+        is_lost = [lost for op, lost in self.through_paths().items() if start <= op.start and op.end <= end]
+        return TwoLeaders(
+            store=self.store,
+            old=old.server,
+            new=new.server,
+            start=start,
+            ms=milliseconds(end - start),
+            old_writes=old_writes,
+            new_writes=[op for op in new.writes if start <= op.end <= old_surely_led_until],
+            to_the_end=to_the_end,
+            through_paths=len(is_lost),
+            lost_through_paths=sum(is_lost),
+        )
 
 
 def _follows(answer: Event) -> bool:
@@ -251,66 +276,83 @@ def _follows(answer: Event) -> bool:
 
 def _terms(server: str, answers: list[Event], writes: list[Operation]) -> Iterator[Term]:
     """Yield one server's terms. A write in flight when a term ended goes to the earliest term that it fits."""
-    signs: dict[int, list[Sign]] = defaultdict(list)
+    # Each answer that the server follows ends a term. A term's number is how many of these ends came before it.
+    signs_by_term: dict[int, list[Sign]] = defaultdict(list)
     ends: list[Event] = []
-    for answer, following in zip(answers, [*answers[1:], None], strict=False):
+    for answer, next_answer in zip(answers, [*answers[1:], None], strict=False):
         if _follows(answer):
             ends.append(answer)
         elif says_it_leads(answer):
-            until = min(asked(following or answer), answer.at + REPEATED_NS)
-            signs[len(ends)].append(Sign(asked(answer), answer.at, until))
-    # A term's number is how many of these ends came before it.
-    claimed = list(signs)
-    answered_at, asked_at = [end.at for end in ends], [asked(end) for end in ends]
+            until = min(asked(next_answer or answer), answer.at + REPEATED_NS)
+            signs_by_term[len(ends)].append(Sign(start=asked(answer), end=answer.at, until=until))
+
+    terms_with_claims = list(signs_by_term)
+    ends_answered_at = [end.at for end in ends]
+    ends_asked_at = [asked(end) for end in ends]
     for op in writes:
-        earliest, latest = bisect_left(answered_at, op.start), bisect_left(asked_at, op.end)
-        position = bisect_left(claimed, earliest)
-        number = min(claimed[position], latest) if position < len(claimed) else latest
-        signs[number].append(Sign(op.start, op.end, op.start, op))
-    for each in signs.values():
-        yield Term(server, sorted(each, key=lambda sign: sign.start))
+        # By its times, the write fits any term from `earliest` to `latest`. Prefer the first one that has a claim.
+        earliest = bisect_left(ends_answered_at, op.start)
+        latest = bisect_left(ends_asked_at, op.end)
+        position = bisect_left(terms_with_claims, earliest)
+        number = min(terms_with_claims[position], latest) if position < len(terms_with_claims) else latest
+        signs_by_term[number].append(Sign(start=op.start, end=op.end, until=op.start, write=op))
+
+    for signs in signs_by_term.values():
+        yield Term(server, sorted(signs, key=lambda sign: sign.start))
 
 
 def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
     """Return the role events by store. A component that is not a store is listed under its own name."""
-    found: dict[str, list[Event]] = {}
+    by_store: dict[str, list[Event]] = {}
     for event in recorded.events:
         if event.kind == "role":
-            store = str(event.data.get("component"))
-            if store == IN_SETS:  # the names of the servers of set i end with i - 1
-                ordinal = str(event.data["instance"]).rpartition("-")[2]
-                store += f"-{int(ordinal) + 1 if ordinal.isdecimal() and not recorded.one_set else recorded.set_number}"
-            found.setdefault(store, []).append(event)
-    return found
+            by_store.setdefault(_store_of_server(recorded, event), []).append(event)
+    return by_store
+
+
+def _store_of_server(recorded: Round, role: Event) -> str:
+    """Return the store of a role event. The component IN_SETS is sharded, and each set (shard) is a store."""
+    component = str(role.data.get("component"))
+    if component != IN_SETS:
+        return component
+    suffix = str(role.data["instance"]).rpartition("-")[2]
+    if suffix.isdecimal() and not recorded.one_set:
+        return f"{component}-{int(suffix) + 1}"  # the names of the servers of set 1 end with `-0`
+    return f"{component}-{recorded.set_number}"
 
 
 def peers(recorded: Round, store: str = "") -> Peers:
     """Return the evidence about a store's leaders, by default for the store under fault.
 
-    It has the writes of probers and patient writers, and those of stock clients that name a known server. A stock
-    client never waits for a replica, so its writes count as plain if the round separates plain from confirmed writes.
+    It has the writes of our own clients, and those of stock clients (ordinary client libraries) that name a known
+    server. A stock client never waits for a replica, so its writes count as plain if the round has both kinds.
     """
     store = store or recorded.store
     roles = roles_by_store(recorded).get(store, [])
-    known = {event.data.get(key) for event in roles for key in ("instance", "identity")}
-    stock = [
-        recorded.as_promised(op) for op in recorded.applications if op.server in known and store_of(op.path) == store
+    known_servers = {event.data.get(key) for event in roles for key in ("instance", "identity")}
+    stock_writes = [
+        recorded.as_promised(op)
+        for op in recorded.applications
+        if op.server in known_servers and store_of(op.path) == store
     ]
-    if (plain := f"{store}/{PLAIN}") in recorded.settings.get("patient_paths", []):
-        stock = [replace(op, path=plain) for op in stock]
-    group = Peers(store, roles, [*(op for op in recorded.probed if store_of(op.path) == store), *stock])
+    plain_path = f"{store}/{PLAIN}"
+    has_both_kinds = plain_path in recorded.settings.get("patient_paths", [])
+    if has_both_kinds:
+        stock_writes = [replace(op, path=plain_path) for op in stock_writes]
+    our_writes = [op for op in recorded.probed if store_of(op.path) == store]
+    group = Peers(store, roles, our_writes + stock_writes)
     group.through_paths = partial(_through_paths, recorded)
     return group
 
 
 def _through_paths(recorded: Round) -> dict[Operation, bool]:
     """Return the writes that the user's applications acknowledged, and whether each is lost."""
-    own = [op for op in recorded.probed if op.path.startswith(OWN_PATH) and op.outcome == "ok"]
-    copies = (
-        copy for store in {store_of(op.path) for op in own} for copy in durability(own, recorded.final_reads, store)
-    )
-    lost = {each for copy in copies for each in copy.lost}
-    return {op: op.id in lost for op in own}
+    writes = [op for op in recorded.probed if op.path.startswith(OWN_PATH) and op.outcome == "ok"]
+    lost: set[str] = set()
+    for store in {store_of(op.path) for op in writes}:
+        for copy in durability(writes, recorded.final_reads, store):
+            lost.update(copy.lost)
+    return {op: op.id in lost for op in writes}
 
 
 def two_leaders(recorded: Round) -> list[TwoLeaders]:

@@ -1,7 +1,8 @@
 """Checks that logins stay available, and that the clients of other stores see no failure.
 
 t0 is the moment at which the fault took effect. A path is one client's route to one store, such as `vault/fresh`. An
-operation is bad if it fails or is too slow.
+operation is bad if it fails or is too slow. Logins come from two clients: our prober, which starts them at a fixed
+rate, and Locust. The *victim* is the server that the fault hit.
 """
 
 from __future__ import annotations
@@ -41,61 +42,75 @@ class Logins:
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` logins and at most `bound` Locust requests were bad, except those in flight at t0."""
-    return worst([_served(recorded, client, bound) for client in recorded.users_of(PATH)])
+    return worst([_judge_logins(recorded, client, bound) for client in recorded.users_of(PATH)])
 
 
-def _served(recorded: Round, client: Client, bound: float) -> Finding:
-    counted, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
-    if len(counted.failed) > bound:
-        count, errors = len(counted.failed), error_codes(counted.failed)
-        fact = Fact(What.LOGINS_FAILED, [client.title], count=count, of=counted.attempted, errors=errors, detail=what)
-        return Finding.of("fail", count, fact)
-    if thin := too_thin(recorded, client.path, recorded.hit_at):
-        return unknown(thin)
+def _judge_logins(recorded: Round, client: Client, bound: float) -> Finding:
+    """Judge the logins of one client."""
+    counted = logins(recorded, client.path)
+    noun = "requests of Locust" if client.path == LOCUST else "logins"
+    failed = len(counted.failed)
+    if failed > bound:
+        errors = error_codes(counted.failed)
+        fact = Fact(What.LOGINS_FAILED, [client.title], count=failed, of=counted.attempted, errors=errors, detail=noun)
+        return Finding.of("fail", failed, fact)
+    if too_few_operations := too_thin(recorded, client.path, recorded.hit_at):
+        return unknown(too_few_operations)
     in_flight = f"{len(counted.in_flight)} failed in flight"
-    why = f"{counted.attempted} {what}, {in_flight}, availability {counted.availability:.3%}"
-    if client.blind_ms:
-        return Finding.of("not timed", len(counted.failed), why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
-    return Finding("pass", len(counted.failed), why)
+    why = f"{counted.attempted} {noun}, {in_flight}, availability {counted.availability:.3%}"
+    if client.blind_ms:  # the logins were so far apart that an outage could fit between two of them
+        return Finding.of("not timed", failed, why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
+    return Finding("pass", failed, why)
 
 
 def logins(recorded: Round, path: str = PATH) -> Logins:
     """Split a round's bad logins into those in flight and the others. The path `LOCUST` selects Locust's requests.
 
-    The victim dies between the events `injecting` and `bitten`, and a login that was open in that span was in flight.
-    If a fault's first steps cannot affect logins, the span starts at `begun_at` in its proof.
+    The victim dies between the start of the injection and t0, and a login that was open in that span was in flight.
     """
     t0 = recorded.t0 or 0
-    begun = next((event.at for event in recorded.faults("injecting") if event.at <= t0), t0)
-    stated_starts = [
-        (event.data.get("proof") or {}).get("begun_at") for event in recorded.faults("bitten") if event.at == t0
-    ]
-    begun = max([begun, *[at for at in stated_starts if at is not None and at <= t0]])
+    earliest_death = _injection_began(recorded, t0)
     attempted = recorded.users_of(path)[0].operations
-    failed = [op for op in attempted if op.outcome != "ok"]
-    latest = t0 + _doubt(recorded)
-    in_flight = [op for op in failed if op.start <= latest and op.end >= begun]
-    return Logins(len(attempted), [op for op in failed if op.start > latest or op.end < begun], in_flight)
+    bad = [op for op in attempted if op.outcome != "ok"]
+    latest_death = t0 + _doubt_about_t0(recorded)
+    return Logins(
+        attempted=len(attempted),
+        failed=[op for op in bad if op.start > latest_death or op.end < earliest_death],
+        in_flight=[op for op in bad if op.start <= latest_death and op.end >= earliest_death],
+    )
 
 
-def _doubt(recorded: Round) -> int:
+def _injection_began(recorded: Round, t0: int) -> int:
+    """Return from when (ns) the fault may have affected logins.
+
+    That is its event `injecting`. If its first steps are harmless, the proof in its event `bitten` has a later time.
+    """
+    injecting = next((event.at for event in recorded.faults("injecting") if event.at <= t0), t0)
+    proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten") if event.at == t0]
+    stated_starts = [proof.get("begun_at") for proof in proofs]
+    return max([injecting, *(at for at in stated_starts if at is not None and at <= t0)])
+
+
+def _doubt_about_t0(recorded: Round) -> int:
     """Return how long after t0 the victim may still have lived (ns).
 
-    An agent's clock is only known roughly, and the processes of a killed node end one after another.
+    An agent is our process that injects faults on another machine. Its clock is only known roughly, and the processes
+    of a killed node end one after another.
     """
     if not recorded.proof.get("agents"):
         return 0
-    dying = [
-        each["gone_at"] - each["first_gone_at"] for each in recorded.proof.get("victims", ()) if "first_gone_at" in each
-    ]
-    return int(min(max([recorded.unsure, *dying]), LONGEST_DOUBT_NS))
+    victims = recorded.proof.get("victims", ())
+    times_to_die = [each["gone_at"] - each["first_gone_at"] for each in victims if "first_gone_at" in each]
+    clock_error = recorded.unsure
+    longest = max([clock_error, *times_to_die])
+    return int(min(longest, LONGEST_DOUBT_NS))
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad, summed over `paths`."""
-    paths = [recorded.named(path) for path in paths]
-    t0 = recorded.hit_at + _doubt(recorded)
+    paths = [recorded.named(path) for path in paths]  # fills in placeholders such as `{store}`
+    t0 = recorded.hit_at + _doubt_about_t0(recorded)
     outages = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
     failed = sum(each.failed for each in outages)
     if failed > bound:

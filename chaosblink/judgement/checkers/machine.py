@@ -1,4 +1,7 @@
-"""Describes the machine's load during a round, for the report."""
+"""Describes the speed and load of our own machine during a round (one injected fault).
+
+To measure the speed, the run times a small fixed piece of work again and again. The report shows the result.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,12 @@ def measured(recorded: Round) -> Machine | None:
     """Return what was recorded of the machine; None if nothing was."""
     if recorded.t0 is None:
         return None
-    calm = [event.data["work_us"] for event in recorded.events if event.kind == MACHINE and event.at <= recorded.t0]
-    pace = round(median(calm) / REFERENCE_US, 2) if calm else None
-    found = Machine(pace, others_share(recorded), sees_others(recorded), highest_others_share(recorded))
-    return found if calm or found.others else None
+    before_fault = [event for event in recorded.events if event.kind == MACHINE and event.at <= recorded.t0]
+    work_us = [event.data["work_us"] for event in before_fault]
+    machine = Machine(
+        pace=round(median(work_us) / REFERENCE_US, 2) if work_us else None,
+        others=others_share(recorded),
+        sees_others=sees_others(recorded),
+        highest=highest_others_share(recorded),
+    )
+    return machine if work_us or machine.others else None

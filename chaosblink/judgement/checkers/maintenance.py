@@ -22,7 +22,7 @@ from chaosblink.recording.clients import Client
 from chaosblink.recording.files import APPLICATIONS, HISTORY, PATIENT, TIMELINE
 
 OUTPUT = "output: "
-"""The beginning of a mark that holds a line of the user's command."""
+"""The prefix of a timeline entry that holds a line of the command's output."""
 SAME_START_S = 2
 """Seconds by which two readings of one process's start may differ."""
 
@@ -41,15 +41,21 @@ def changes(before: Servers, after: Servers) -> dict[str, str]:
 
 
 def _change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
-    if old is None or new is None:
-        return "added" if old is None else "removed"
-    if "pid" not in old or "pid" not in new:
-        return "started" if "pid" in new else "not found running" if "pid" in old else ""
+    """Say what has happened to one server; empty if nothing has."""
+    if old is None:
+        return "added"
+    if new is None:
+        return "removed"
+    if "pid" not in old:
+        return "started" if "pid" in new else ""
+    if "pid" not in new:
+        return "not found running"
     if old["id"] != new["id"]:
         return "replaced"
     if old["pid"] != new["pid"] or abs(old["started"] - new["started"]) > SAME_START_S:
         return "restarted"
-    return "new version" if old.get("version") and new.get("version") and old["version"] != new["version"] else ""
+    knows_both_versions = old.get("version") and new.get("version")
+    return "new version" if knows_both_versions and old["version"] != new["version"] else ""
 
 
 @checks(TIMELINE)
@@ -58,11 +64,11 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
     maintenance = facts(recorded)
     if "ends" not in maintenance:
         return unknown(maintenance.get("unfinished", "the end of the maintenance was not recorded"))
-    if maintenance["ends"]:
-        return Finding.of(
-            "fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{maintenance['begins']} {maintenance['ends']}")
-        )
-    return Finding("pass", 0, f"{maintenance['begins']} succeeded")
+    title = maintenance["begins"]
+    failure = maintenance["ends"]  # empty after a success
+    if failure:
+        return Finding.of("fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{title} {failure}"))
+    return Finding("pass", 0, f"{title} succeeded")
 
 
 @checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
@@ -75,11 +81,15 @@ def leaders_take_turns(recorded: Round, bound: float, stores: str) -> Finding:
 @checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)
 def each_stock_outage(recorded: Round, bound: float, stores: str) -> Finding:
     """Check that no stock client of these stores is without service for more than `bound` ms at a time."""
-    judged = recorded.stores(stores)
-    paths = [path for path in dict.fromkeys(op.path for op in recorded.applications) if store_of(path) in judged]
+    checked_stores = recorded.stores(stores)
+    stock_paths = dict.fromkeys(op.path for op in recorded.applications)
+    paths = [path for path in stock_paths if store_of(path) in checked_stores]
+    if not paths:
+        return unknown(f"no client wrote to {stores}")
+    # `recorded.clients` leaves out the libraries that the user's applications do not use.
     if used := [path for path in paths if path in recorded.clients]:
         return outage.each_outage(recorded, bound, used)
-    return Finding("not run", None, "you use other libraries") if paths else unknown(f"no client wrote to {stores}")
+    return Finding("not run", None, "you use other libraries")
 
 
 def measuring(recorded: Round) -> list[Client]:
@@ -103,13 +113,19 @@ def _failing(clients: list[Client], t0: int) -> list[Span]:
 def total_outage(recorded: Round, bound: float) -> Finding:
     """Check that all interruptions add up to at most `bound` ms. Those that overlap count once."""
     clients = measuring(recorded)
-    down, failing = interruptions(clients, recorded.hit_at), _failing(clients, recorded.hit_at)
-    total = outage.deciding_ms(recorded, bound, total_ms(down), total_ms(failing))
-    spans = failing if total == total_ms(failing) else down
-    times, limit = "once" if len(spans) == 1 else f"{len(spans)} times", bound if total > bound else None
-    summary = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=limit, detail=times)
+    # These differ: a client may be served between its failures, or hang without any. One of the two sums decides.
+    without_service = interruptions(clients, recorded.hit_at)
+    failing = _failing(clients, recorded.hit_at)
+    total = outage.deciding_ms(recorded, bound, total_ms(without_service), total_ms(failing))
+    spans = failing if total == total_ms(failing) else without_service
+
+    how_often = "once" if len(spans) == 1 else f"{len(spans)} times"
+    exceeded_bound = bound if total > bound else None
+    summary = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=exceeded_bound, detail=how_often)
     if total > bound:
-        blind_ms = len(spans) * max(client.blind_ms for client in clients)
-        return Finding.of("fail" if total - blind_ms > bound else "not timed", total, summary)
-    each = outage.each_outage(recorded, bound, [client.path for client in clients])
-    return Finding.of("pass", total, summary) if each.verdict == "pass" else each
+        # A client whose operations are far apart may overstate each interruption by one interval.
+        error_ms = len(spans) * max(client.blind_ms for client in clients)
+        return Finding.of("fail" if total - error_ms > bound else "not timed", total, summary)
+    # The sum counts only if each client passes by itself too, which also takes a complete recording.
+    by_client = outage.each_outage(recorded, bound, [client.path for client in clients])
+    return Finding.of("pass", total, summary) if by_client.verdict == "pass" else by_client

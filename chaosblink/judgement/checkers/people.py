@@ -1,7 +1,8 @@
 """Checks that everybody gets in, when Locust's simulated people arrive at a fixed rate.
 
 A person retries a failed login for a few seconds and then gives up. A person is also turned away if too many others are
-waiting.
+waiting. Each `Arrival` lasts from `due` to `end`. Its outcome is `in`, one of FATES, or `behind` if Locust itself was
+too busy to start the visit.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.recording.files import ARRIVALS, HISTORY, LOAD, TIMELINE
 
 FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
+"""The outcomes of people who never got in, each with its words in a finding."""
 
 
 @checks(ARRIVALS, HISTORY, LOAD, TIMELINE, T0, sampled=False)
@@ -30,22 +32,29 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
     """
     arrived = [each for each in recorded.arrivals if each.end > recorded.hit_at and each.outcome != "behind"]
     locked_out = [each for each in arrived if each.outcome in FATES]
-    early = _before_the_fault(recorded)
-    counted = early + (_outside(login_outages(recorded), locked_out) if locked_out and not in_outage else locked_out)
+    before_fault = _before_the_fault(recorded)
+    after_fault = locked_out
+    if locked_out and not in_outage:
+        after_fault = _outside(login_outages(recorded), locked_out)
+    counted = before_fault + after_fault
+
     if len(counted) > bound:
         fates = Counter(FATES[each.outcome] for each in counted)
-        detail = ("" if in_outage else " while logins were up") + ": "
+        detail = ": " if in_outage else " while logins were up: "
         detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
-        detail += f" ({len(early)} before the fault)" if early else ""
-        fact = Fact(What.LOCKED_OUT, count=len(counted), of=len(arrived) + len(early), detail=detail)
+        if before_fault:
+            detail += f" ({len(before_fault)} before the fault)"
+        fact = Fact(What.LOCKED_OUT, count=len(counted), of=len(arrived) + len(before_fault), detail=detail)
         return Finding.of("fail", len(counted), fact)
     if not any(each.outcome == "in" for each in arrived):
         return unknown("no arriving person was seen to get in after the fault")
     if incomplete := missing_arrivals(recorded):
         return unknown(incomplete)
-    in_outages = len(locked_out) + len(early) - len(counted)
-    excused = f"; {in_outages} came while logins were down" if in_outages else ""
-    return Finding("pass", len(counted), f"{len(arrived) - len(locked_out)} of {len(arrived)} people got in{excused}")
+
+    why = f"{len(arrived) - len(locked_out)} of {len(arrived)} people got in"
+    if excused := len(locked_out) - len(after_fault):
+        why += f"; {excused} came while logins were down"
+    return Finding("pass", len(counted), why)
 
 
 def login_outages(recorded: Round) -> list[Span]:
@@ -53,10 +62,13 @@ def login_outages(recorded: Round) -> list[Span]:
 
     An interruption without a failure excuses nobody, because a promise that no login fails does not limit it.
     """
-    t0, spans = recorded.hit_at, list[Span]()
-    for each in (outage_of(client, t0) for client in recorded.users_of(LOGIN)):
-        failing = on_the_clock(each.failures.spans, t0)
-        spans += [span for span in on_the_clock(each.spans, t0) if covered(failing, *span)]
+    t0 = recorded.hit_at
+    spans: list[Span] = []
+    for client in recorded.users_of(LOGIN):
+        outage = outage_of(client, t0)
+        without_service = on_the_clock(outage.spans, t0)
+        failing = on_the_clock(outage.failures.spans, t0)
+        spans += [(start, end) for start, end in without_service if covered(failing, start, end)]
     return joined(spans)
 
 
@@ -66,10 +78,12 @@ def _before_the_fault(recorded: Round) -> list[Arrival]:
     Failed logins at that time have their own promises, or belong to the previous round.
     """
     locked_out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in FATES]
-    clients = [each.operations for each in recorded.users_of(LOGIN) if each.operations] if locked_out else []
-    began = max((operations[0].start for operations in clients), default=0)
-    failing = joined((op.start, op.end) for operations in clients for op in operations if op.outcome != "ok")
-    return _outside(failing, [each for each in locked_out if each.due >= began])
+    if not locked_out:
+        return []
+    histories = [client.operations for client in recorded.users_of(LOGIN) if client.operations]
+    all_recording_since = max((operations[0].start for operations in histories), default=0)
+    failing = joined((op.start, op.end) for operations in histories for op in operations if op.outcome != "ok")
+    return _outside(failing, [each for each in locked_out if each.due >= all_recording_since])
 
 
 def _outside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:

@@ -6,8 +6,6 @@ those that were in flight.
 
 from __future__ import annotations
 
-from functools import partial
-
 from chaosblink.history import Operation, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, unread
 from chaosblink.judgement.checkers.facts import Fact, What
@@ -19,19 +17,29 @@ from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT, STOCK_READ
 @checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, STOCK_READS, T0, wrong_data="lost plain writes")
 def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool = False) -> Finding:
     """Check that only plain writes in flight within `bound` ms of a fault are lost; with `ends`, also of its end."""
-    store, written = recorded.store, recorded.written
-    moments = [event.at for event in (*recorded.faults("bitten"), *(recorded.faults("reverted") if ends else ()))]
+    moments = [event.at for event in recorded.faults("bitten")]  # when each fault took effect
+    if ends:
+        moments += [event.at for event in recorded.faults("reverted")]
+
+    store = recorded.store
+    written = recorded.written
     acknowledged = [op for op in written if op.outcome == "ok" and store_of(op.path) == store]
-    plain = [op for op in acknowledged if is_plain(op)] or acknowledged  # a round need not tell the two kinds apart
+    plain = [op for op in acknowledged if is_plain(op)]
+    if not plain:  # the round does not tell the two kinds apart, so every write counts
+        plain = acknowledged
     server_copies = durability(written, recorded.final_reads, store)
-    lost = {op.id for op in plain} & {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
+    missing_somewhere = {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
+    lost = {op.id for op in plain} & missing_somewhere
+
     farthest_ms = max((distance_ms(op, moments) for op in plain if op.id in lost), default=0.0)
-    fact = partial(Fact, What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms)
     if farthest_ms > bound:
-        return Finding.of("fail", farthest_ms, fact(limit_ms=bound))
-    if gaps := unread(recorded, store, copies):
+        fact = Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms, limit_ms=bound)
+        return Finding.of("fail", farthest_ms, fact)
+    if gaps := unread(recorded, store, copies):  # `copies` says how many servers of each component must be read
         return unknown("; ".join(gaps))
-    return Finding.of("pass", farthest_ms, fact() if lost else f"0 of {len(plain)} plain writes lost")
+    if not lost:
+        return Finding.of("pass", farthest_ms, f"0 of {len(plain)} plain writes lost")
+    return Finding.of("pass", farthest_ms, Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms))
 
 
 def distance_ms(write: Operation, moments: list[int]) -> float:

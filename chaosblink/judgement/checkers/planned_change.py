@@ -1,7 +1,8 @@
 """Checks that a planned switchover costs less downtime than a crash of the same leader in the same run.
 
 Unlike other checkers, it reads all rounds of both experiments, and compares their medians. A time is "not timed" if it
-missed its bound, but our own machine was too slow to blame the platform.
+missed its bound, but our own machine was too slow to blame the platform. The run may then repeat the round, and the
+original and its repeats are *attempts*. A round's folder is `<run>/<experiment>/round-<number>`.
 """
 
 from __future__ import annotations
@@ -30,30 +31,35 @@ CHEAP_MS = 1500.0
 @checks(HISTORY, TIMELINE, T0, kind=Kind.COMPARISON, sampled=False)
 def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str) -> Finding:
     """Check that the median outage of writes is at most 1.5 s, or `bound` % of that in the experiment `crash`."""
-    run = recorded.folder.parent.parent
-    if not (run / crash).is_dir():
+    experiment_folder = recorded.folder.parent
+    crash_folder = experiment_folder.parent / crash
+    if not crash_folder.is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
-    switchovers, crashes = (_rounds(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
-    # A stall of our clients lengthens a crash, which would make the planned change look cheap.
-    on_time = [each for each in crashes if not each.late_clients]
-    crashes = on_time or [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
+    switchovers = _costs(experiment_folder, tuple(paths))
+    crashes = _without_stalls(_costs(crash_folder, tuple(paths)))
     if not switchovers or not crashes:
         return unknown(f"no outage was measured in {crash if switchovers else recorded.experiment}")
-    planned, crashed = (median(each.ms for each in found) for found in (switchovers, crashes))
-    share = round(100 * planned / max(crashed, 1), 1)
-    summary = f"{planned / 1000:.1f} s (median), {share:g} % of the {crashed / 1000:.1f} s of {crash}"
-    if share <= bound or planned <= CHEAP_MS:
-        return Finding("pass", share, summary)
+
+    planned_ms = median(each.ms for each in switchovers)
+    crash_ms = median(each.ms for each in crashes)
+    percent = round(100 * planned_ms / max(crash_ms, 1), 1)
+    summary = f"{planned_ms / 1000:.1f} s (median), {percent:g} % of the {crash_ms / 1000:.1f} s of {crash}"
+    if percent <= bound or planned_ms <= CHEAP_MS:
+        return Finding("pass", percent, summary)
+
+    # The switchover took too long. It fails unless our machine explains that.
     summary += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
-    allowed = max(crashed * bound / 100, CHEAP_MS)
-    fact = Fact(What.SHARE_OF_CRASH, ms=planned, was_ms=crashed, limit_ms=allowed, detail=summary)
-    if planned <= extended(allowed, median(each.untimed_ms for each in switchovers)):
-        return Finding.of("not timed", share, fact, "the machine was slow meanwhile")
-    if all(each.starved for each in switchovers if each.ms >= planned):
-        return Finding("not timed", share, too_small=True).plus(fact, TOO_SMALL)
-    if all(each.full_before for each in switchovers if each.ms >= planned):
-        return Finding.of("not timed", share, fact, FULL)
-    return Finding.of("fail", share, fact)
+    allowed_ms = max(crash_ms * bound / 100, CHEAP_MS)
+    fact = Fact(What.SHARE_OF_CRASH, ms=planned_ms, was_ms=crash_ms, limit_ms=allowed_ms, detail=summary)
+    allowed_on_slow_machine = extended(allowed_ms, median(each.untimed_ms for each in switchovers))
+    if planned_ms <= allowed_on_slow_machine:
+        return Finding.of("not timed", percent, fact, "the machine was slow meanwhile")
+    slower_half = [each for each in switchovers if each.ms >= planned_ms]
+    if all(each.starved for each in slower_half):
+        return Finding("not timed", percent, too_small=True).plus(fact, TOO_SMALL)
+    if all(each.full_before for each in slower_half):
+        return Finding.of("not timed", percent, fact, FULL)
+    return Finding.of("fail", percent, fact)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,19 +80,36 @@ class _Cost:
     """The round without its recordings."""
 
 
-def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
-    found = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
-    left_out = superseded(each.outline for each in found)
-    return [_timed_attempt(each, found) for each in found if each.outline.number not in left_out]
+def _without_stalls(crashes: list[_Cost]) -> list[_Cost]:
+    """Return the crashes in which our clients were on time. If there are none, subtract the stalls from each.
+
+    A stall of our clients lengthens a crash, which would make the planned change look cheap.
+    """
+    if on_time := [each for each in crashes if not each.late_clients]:
+        return on_time
+    return [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
 
 
-def _timed_attempt(last: _Cost, every: list[_Cost]) -> _Cost:
+def _costs(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
+    """Return the downtime of each round that counts, in the folder of an experiment."""
+    costs = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
+    left_out = superseded(each.outline for each in costs)
+    return [_timed_attempt(each, costs) for each in costs if each.outline.number not in left_out]
+
+
+def _timed_attempt(cost: _Cost, all_costs: list[_Cost]) -> _Cost:
     """Return an earlier attempt in place of a repeat, if only the repeat's outage fell on a slow machine."""
-    repeat = last.outline
-    if not (repeat.rules.held_is_down and repeat.settings.get("retimes") and last.untimed_ms):
-        return last
-    attempts = (each for each in every if (each.outline.repeats or each.outline.number) == repeat.repeats)
-    return next((each for each in attempts if not (each.untimed_ms or "own_trouble" in each.outline.settings)), last)
+    repeat = cost.outline
+    repeats_an_untimed_round = repeat.settings.get("retimes")
+    # Rounds that an older release recorded lack the rule `held_is_down`, and keep the verdict that they had.
+    if not (repeat.rules.held_is_down and repeats_an_untimed_round and cost.untimed_ms):
+        return cost
+    for attempt in all_costs:
+        original = attempt.outline.repeats or attempt.outline.number
+        is_incomplete = "own_trouble" in attempt.outline.settings
+        if original == repeat.repeats and not attempt.untimed_ms and not is_incomplete:
+            return attempt
+    return cost
 
 
 @cache
@@ -95,18 +118,19 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
     recorded = load(folder)
     if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE):
         return None
-    found = [outage_of(recorded.users_of(recorded.named(path))[0], recorded.t0) for path in paths]
-    if not all(path.failures.recovered for path in found):
+    clients = [recorded.users_of(recorded.named(path))[0] for path in paths]
+    outages = [outage_of(client, recorded.t0) for client in clients]
+    if not all(outage.failures.recovered for outage in outages):
         return None
-    by_path = [path.spans if recorded.rules.held_is_down else path.failures.spans for path in found]
-    spans = max((on_the_clock(each, recorded.t0) for each in by_path), key=total_ms)
-    slow_ms, stalled_ms = (milliseconds(overlap(each, spans)) for each in (untimed(recorded), stalls(recorded)))
+    # With `held_is_down`, operations that hang count as downtime. Without it, only those that fail do.
+    spans_by_path = [outage.spans if recorded.rules.held_is_down else outage.failures.spans for outage in outages]
+    downtime = max((on_the_clock(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
     return _Cost(
-        total_ms(spans),
-        slow_ms,
-        stalled_ms,
+        ms=total_ms(downtime),
+        untimed_ms=milliseconds(overlap(untimed(recorded), downtime)),
+        stalled_ms=milliseconds(overlap(stalls(recorded), downtime)),
         late_clients=bool(disturbance(recorded)),
-        starved=starved(recorded, spans),
+        starved=starved(recorded, downtime),
         full_before=full_before(recorded),
         outline=recorded.outline(),
     )

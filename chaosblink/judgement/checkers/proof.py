@@ -1,7 +1,8 @@
 """Checks the round itself: the recording counts, the fault hit, redundancy is back, and the fault is fully undone.
 
 In the timeline, a fault is `injecting`, then `bitten` once it is proven to have taken effect (t0), `reverted` when it
-is undone, and `healed` once no trace is left.
+is undone, and `healed` once no trace is left. It has `lapsed` if it ended early, and `residue` is what it left behind.
+Its *victims* are the servers that it hits. `recorded.settings` is the content of the round's round.json.
 """
 
 from __future__ import annotations
@@ -25,8 +26,8 @@ def check(recorded: Round, bound: float) -> Finding:
     bites = recorded.faults("bitten")
     if not bites:
         return unknown("there is no proof that the fault hit")
-    landed = {bite.data.get("id") for bite in bites}
-    if failed := [event.data for event in recorded.faults("injecting") if event.data.get("id") not in landed]:
+    proven_faults = {bite.data.get("id") for bite in bites}
+    if failed := [event.data for event in recorded.faults("injecting") if event.data.get("id") not in proven_faults]:
         return unknown(f"no proof that the fault hit: {failed[0].get('fault')} of {failed[0].get('selector')}")
     if lapsed := [event.data for event in recorded.faults("lapsed")]:
         which = f"{lapsed[0]['fault']} of {names(lapsed[0]['victims'])}"
@@ -49,18 +50,19 @@ def not_run(_recorded: Round, bound: float | None, why: str) -> Finding:  # noqa
 
 def proven(proof: dict[str, Any]) -> list[str]:
     """Return the instances that the proof shows as hit: those whose entry in `victims` has complete evidence."""
-    return [str(entry["instance"]) for entry in proof.get("victims", []) if len(entry) > 1 and _complete(entry)]
+    return [str(entry["instance"]) for entry in proof.get("victims", []) if _has_evidence(entry)]
 
 
-def _complete(entry: dict[str, Any]) -> bool:
-    """Return whether no value is null, because `gone_at: null` proves nothing."""
-    return all(value is not None for value in entry.values())
+def _has_evidence(entry: dict[str, Any]) -> bool:
+    """Return whether an entry has more than the victim's name, and no null, because `gone_at: null` proves nothing."""
+    return len(entry) > 1 and all(value is not None for value in entry.values())
 
 
 @checks(JOURNAL, kind=Kind.SERVICE)
 def steady_state(recorded: Round, bound: float) -> Finding:
     """Check that the experiment completed, with at most `bound` steady-state probes outside their tolerance."""
-    if not (journal := recorded.journal):
+    journal = recorded.journal  # the Chaos Toolkit's record of the experiment
+    if not journal:
         return unknown(f"{JOURNAL} is missing")
     states = journal.get("steady_states") or {}
     checks_of_state = [states.get("before"), *(states.get("during") or ()), states.get("after")]
@@ -71,8 +73,10 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     if journal["status"] != "completed":
         failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
         return unknown(f"the experiment was {journal['status']}" + (f"; failed: {names(failed)}" if failed else ""))
-    if recorded.rules.own_actions_must_succeed and (failed := [*filter(None, map(_failure, journal.get("run", ())))]):
-        return unknown(f"the experiment did not run as written: {names(failed)}")
+    if recorded.rules.own_actions_must_succeed:
+        failed = [why for step in journal.get("run", ()) if (why := _why_action_failed(step))]
+        if failed:
+            return unknown(f"the experiment did not run as written: {names(failed)}")
     if states.get("before") and not (states.get("after") or states.get("during")):
         return unknown("the steady state was not probed again after the fault")
     return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
@@ -102,45 +106,54 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     The time counts from t0. It counts from the fault's end if `since` is `heal`, or if the fault was held until the
     clients were served. A follower whose final read lacks its leader's writes is not back, whatever it reports.
     """
-    # `held` is how long the fault lasted. That time does not count.
-    held = milliseconds((recorded.undone_at or recorded.hit_at) - recorded.hit_at)
     if since == "heal":
         if recorded.reverted is None:
             return unknown("the end of the fault was not recorded")
-        held = milliseconds(recorded.reverted - recorded.hit_at)
-    measured = recorded.settings.get("redundant_ms")
-    answers = _answers(recorded)
-    last = answers[-1].data if answers else {}
-    why = last.get("why") or ""
-    if measured is None and last.get("redundant") is False and _watched_ms(recorded) - held > bound:
-        return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why))
-    if measured is None:
+        counts_from = recorded.reverted
+    else:
+        counts_from = recorded.undone_at or recorded.hit_at  # only a fault that was held has `undone_at`
+    fault_ms = milliseconds(counts_from - recorded.hit_at)
+
+    reported_ms = recorded.settings.get("redundant_ms")
+    answers = _redundancy_events(recorded)
+    last_answer = answers[-1].data if answers else {}
+    why = last_answer.get("why") or ""
+    is_degraded_at_end = last_answer.get("redundant") is False
+    if reported_ms is None:
+        if is_degraded_at_end and _watched_ms(recorded) - fault_ms > bound:
+            return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why))
         return unknown(f"full redundancy was not recorded again{why and f': {why}'}")
-    if last.get("redundant") is False:
-        return Finding.of("fail", measured, Fact(What.REDUNDANCY_LOST, ms=measured, detail=why))
+    if is_degraded_at_end:
+        return Finding.of("fail", reported_ms, Fact(What.REDUNDANCY_LOST, ms=reported_ms, detail=why))
     if behind := _left_behind(recorded):
         return behind
-    measured = round(max(0.0, max(measured, _regained_ms(answers, recorded.hit_at)) - held), 1)
-    after = " from the end of the fault, which had lasted {}" if held else ""
-    origin, plain = after.format(f"{held:g} ms"), after.format(seconds(held))
-    if measured > bound:
-        fact = Fact(What.REDUNDANT_LATE, ms=measured, limit_ms=bound, detail=origin, plain_detail=plain)
-        return Finding.of("fail", measured, fact)
-    return Finding("pass", measured, f"full redundancy after {measured:g} ms{origin}")
+
+    after_t0_ms = max(reported_ms, _regained_ms(answers, recorded.hit_at))
+    took_ms = round(max(0.0, after_t0_ms - fault_ms), 1)
+    template = " from the end of the fault, which had lasted {}" if fault_ms else ""
+    origin = template.format(f"{fault_ms:g} ms")
+    if took_ms > bound:
+        plain_origin = template.format(seconds(fault_ms))
+        fact = Fact(What.REDUNDANT_LATE, ms=took_ms, limit_ms=bound, detail=origin, plain_detail=plain_origin)
+        return Finding.of("fail", took_ms, fact)
+    return Finding("pass", took_ms, f"full redundancy after {took_ms:g} ms{origin}")
 
 
 def _left_behind(recorded: Round) -> Finding | None:
     """Return a finding if a follower of the store under fault lacks its leader's writes, or could not be read."""
     reads = {read.instance: read for read in recorded.final_reads if read.store == recorded.store}
     leaders = [read for read in reads.values() if read.role in LEADERS and read.complete]
-    if recorded.component != recorded.led or len(leaders) != 1:
+    hit_the_store_itself = recorded.component == recorded.led  # and not its pooler, say
+    if not hit_the_store_itself or len(leaders) != 1:
         return None
-    acknowledged = {op.id for op in recorded.written if op.outcome == "ok"}.intersection(leaders[0].ids)
+    leader = leaders[0]
+    acknowledged = {op.id for op in recorded.written if op.outcome == "ok"}
+    on_leader = acknowledged.intersection(leader.ids)
     for read in reads.values():
         if not read.complete:
-            return unknown(f"{read.instance} was not seen to get the writes of {leaders[0].instance}: {read.why}")
-        if missing := acknowledged.difference(read.ids, read.removed):
-            fact = Fact(What.FOLLOWER_BEHIND, server=read.instance, other=leaders[0].instance, count=len(missing))
+            return unknown(f"{read.instance} was not seen to get the writes of {leader.instance}: {read.why}")
+        if missing := on_leader.difference(read.ids, read.removed):
+            fact = Fact(What.FOLLOWER_BEHIND, server=read.instance, other=leader.instance, count=len(missing))
             return Finding.of("fail", None, fact)
     return None
 
@@ -150,7 +163,7 @@ def _watched_ms(recorded: Round) -> float:
     return milliseconds(recorded.events[-1].at - recorded.hit_at)
 
 
-def _answers(recorded: Round) -> list[Event]:
+def _redundancy_events(recorded: Round) -> list[Event]:
     """Return the faulty component's `redundant` events after t0."""
     t0 = recorded.hit_at
     events = [event for event in recorded.events if event.kind == "redundant" and event.at > t0]
@@ -169,28 +182,34 @@ def recording(recorded: Round, bound: float) -> Finding:
 
     It is also unknown if too few operations succeeded, if the load is missing or stops early, or if a file does.
     """
-    paths = recorded.paths(focus=True)
+    paths = recorded.paths(focus=True)  # the clients' routes to the component under fault
     if not paths:
         return unknown("round.json names no path of the component under fault")
-    recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).failures.recovered_at for path in paths}
-    thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
+    recovered_at = {path: outage_of(recorded.clients[path], recorded.hit_at).failures.recovered_at for path in paths}
+    gaps: list[Fact | str] = [why for path in paths if (why := too_thin(recorded, path, recovered_at[path]))]
     if unloaded := load_gap(recorded):
-        thin.append(unloaded)
-    thin += truncated_files(recorded)
-    shares = [coverage(recorded, path, recovered[path]).issued_share for path in paths]
-    missing = round(100 * (1 - min(shares)), 1)
-    if thin or missing > bound:
-        return Finding.of("unknown", missing, *thin or [f"{missing:g} % of due operations were not issued"])
-    return Finding("pass", missing, f"{len(paths)} paths checked, at most {missing:g} % of due operations not issued")
+        gaps.append(unloaded)
+    gaps += truncated_files(recorded)
+
+    shares = [coverage(recorded, path, recovered_at[path]).issued_share for path in paths]
+    skipped = round(100 * (1 - min(shares)), 1)
+    if gaps:
+        return Finding.of("unknown", skipped, *gaps)
+    if skipped > bound:
+        return Finding.of("unknown", skipped, f"{skipped:g} % of due operations were not issued")
+    return Finding("pass", skipped, f"{len(paths)} paths checked, at most {skipped:g} % of due operations not issued")
 
 
-def _failure(step: Mapping[str, Any]) -> str:
+def _why_action_failed(step: Mapping[str, Any]) -> str:
     """Say how an action of the user's has failed. The Chaos Toolkit goes on after it, and ignores an exit code."""
     activity = step["activity"]
-    provider, name = activity.get("provider", {}), activity["name"]
+    provider = activity.get("provider", {})
+    name = activity["name"]
     if activity.get("type") != "action" or provider.get("module", "").startswith("chaosblink."):
         return ""
     if step.get("status") == "failed":
         return f"the action {name} failed"
-    code = provider.get("type") == "process" and (step.get("output") or {}).get("status")
-    return f"the action {name} exited with {code}" if code else ""
+    if provider.get("type") != "process":
+        return ""
+    exit_code = (step.get("output") or {}).get("status")
+    return f"the action {name} exited with {exit_code}" if exit_code else ""

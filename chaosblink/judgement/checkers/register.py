@@ -32,6 +32,14 @@ class Access(NamedTuple):
     end: float = inf
 
 
+class _Held(NamedTuple):
+    """Accesses to one value, which show that the key held it from the end of `first` to the start of `last`."""
+
+    write: Access
+    first: Access
+    last: Access
+
+
 def contradiction(accesses: Iterable[Access], initial: str = "") -> list[Access]:
     """Return a minimal set of accesses to one key that no order explains; empty if there is an order.
 
@@ -46,8 +54,9 @@ def contradiction(accesses: Iterable[Access], initial: str = "") -> list[Access]
     undecided = None
     for key, history in keys.items():
         try:
-            if found := _conflict([Access(key, initial, True, -inf, -inf), *history]):
-                return [access for access in _smallest(found) if access.end > -inf]
+            initial_write = Access(key, initial, writes=True, start=-inf, end=-inf)
+            if conflict := _conflict([initial_write, *history]):
+                return [access for access in _smallest(conflict) if access.end > -inf]  # without the initial write
         except Undecided as error:  # another key may still decide
             undecided = error
     if undecided:
@@ -67,21 +76,23 @@ def _conflict(history: list[Access]) -> list[Access]:
     writes = {access.value: access for access in history if access.writes}
     if len(writes) < sum(access.writes for access in history):
         raise Undecided("a value was written twice")
-    last_start = {access.value: access for access in sorted(history, key=attrgetter("start"))}
-    first_end: dict[str, Access] = {}
+    last_to_start = {access.value: access for access in sorted(history, key=attrgetter("start"))}
+    first_to_end: dict[str, Access] = {}
     for access in sorted(history, key=attrgetter("end")):
-        first_end.setdefault(access.value, access)
-    held: list[Access] = []
-    for value, ended in first_end.items():
-        started, write = last_start[value], writes.get(value)
-        if write is None:
-            return [ended]
-        if ended.end < write.start:
-            return [write, ended]
-        if held and held[1].start > ended.end and started.start > held[0].end:
-            return [writes[held[0].value], *held, write, ended, started]
-        if started.start > ended.end:
-            held = [ended, started]
+        first_to_end.setdefault(access.value, access)
+
+    previous: _Held | None = None
+    for value, first in first_to_end.items():
+        last = last_to_start[value]
+        write = writes.get(value)
+        if write is None:  # the value was read, but never written
+            return [first]
+        if first.end < write.start:  # the value was read before it was written
+            return [write, first]
+        if previous and previous.last.start > first.end and last.start > previous.first.end:
+            return [previous.write, previous.first, previous.last, write, first, last]  # each precedes the other
+        if last.start > first.end:
+            previous = _Held(write, first, last)
     return []
 
 

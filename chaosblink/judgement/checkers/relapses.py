@@ -1,10 +1,11 @@
-"""Finds failures that are too rare for a window, but keep coming after a fault, as those of one stuck worker do.
+"""Finds *relapses*: rare failures that keep coming after a client has recovered, as those of one stuck worker do.
 
-One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So the run watches until
-they have ceased, and only those count that still come when it gives up.
+A client counts as recovered after a *window* of about 50 good operations in a row (3 to 10 s), and such failures leave
+room for that. One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So the
+running round keeps watching while `doubts` gives a reason. If it gives up, `lasting` names the clients that still fail.
 
-Such a failure after a client's recovery is a *relapse*. A window is about 50 good operations in a row, or 3 to 10 s of
-them (`windows`).
+`begun` is when the fault began, and `since` is when the clients had recovered (both in ns). A path that begins with
+OWN_PATH sends requests to the user's own application.
 """
 
 from __future__ import annotations
@@ -26,11 +27,13 @@ WATCH_S = 90.0
 LASTING = 3
 """This many separate relapses with the same reason are no accident."""
 GAPS = 3
-"""Relapses have ceased after this many of their average gaps without one, but at least a window."""
-AFTER_A_STRAY_NS, QUIET_NS = 3 * LONGEST_NS, 6 * LONGEST_NS
-"""The longest wait for a second relapse, and for any further one."""
+"""Relapses have ceased once none has come for this many times their average gap, and for at least 10 s."""
+AFTER_A_STRAY_NS = 3 * LONGEST_NS
+"""The longest wait for a second relapse (30 s)."""
+QUIET_NS = 6 * LONGEST_NS
+"""The longest wait for any further relapse (60 s)."""
 IN_A_ROW = 100
-"""Good requests that an application owes after its last failure, so that each of as many workers has had its turn."""
+"""An application must answer this many requests after its last failure, so that up to 100 workers each get one."""
 LATE_NS = 1_000_000_000
 """A bad operation that takes this long may be the work of a busy machine."""
 
@@ -46,7 +49,8 @@ class Relapses:
 
     def __str__(self) -> str:
         later = [op for op in self.client.operations if op.start > self.since]
-        seconds, errors = (later[-1].end - self.since) / 1e9, commonest_errors(self.failures)
+        seconds = (later[-1].end - self.since) / 1e9
+        errors = commonest_errors(self.failures)
         share = f"{len(self.failures)} of {len(later)} operations in the {seconds:.0f} s after its recovery"
         return f"{self.client.title} failed as it did not before the fault, in {share}{errors}"
 
@@ -58,19 +62,32 @@ def lasting(clients: Collection[Client], begun: int, since: int) -> dict[str, st
 
 def doubts(clients: Collection[Client], begun: int, since: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
-    found = [*map(str, _unceased(clients, begun, since))]
-    for client in (each for each in clients if each.path.startswith(OWN_PATH) and each.is_prober):
-        after = [op for op in client.operations if op.end > begun]
-        good = [*takewhile(lambda op: op.outcome == "ok" or op.reason == TOO_SLOW, reversed(after))]
-        if len(good) < min(len(after), IN_A_ROW) and not (good and good[0].end - good[-1].start > QUIET_NS):
-            found.append(f"{client.title} has had only {len(good)} good requests since its last failure")
-    return found
+    reasons = [str(relapses) for relapses in _unceased(clients, begun, since)]
+    for client in clients:
+        probes_an_application = client.path.startswith(OWN_PATH) and client.is_prober
+        if probes_an_application and (why := _too_few_good_requests(client, begun)):
+            reasons.append(why)
+    return reasons
+
+
+def _too_few_good_requests(client: Client, begun: int) -> str:
+    """Say so if an application's last failure is too recent to rule out a stuck worker; otherwise return nothing."""
+    after = [op for op in client.operations if op.end > begun]
+    good_newest_first = list(takewhile(lambda op: op.outcome == "ok" or op.reason == TOO_SLOW, reversed(after)))
+    count = len(good_newest_first)
+    never_failed = count == len(after)
+    if never_failed or count >= IN_A_ROW:
+        return ""
+    if good_newest_first and good_newest_first[0].end - good_newest_first[-1].start > QUIET_NS:
+        return ""
+    return f"{client.title} has had only {count} good requests since its last failure"
 
 
 def _unceased(clients: Collection[Client], begun: int, since: int) -> Iterator[Relapses]:
     """Yield each client's failures after `since` that have a new reason, and have not ceased."""
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > since]
-    # While our own clients time out, servers time out on each other too, and refuse. An application may hang by itself.
+    # Timeouts of our own clients point to a busy machine. Servers then time out on each other too, so any failure in
+    # that time is explained. Timeouts of the user's application explain nothing, because it may hang by itself.
     late = (op for op in bad if op.end - op.start >= LATE_NS and not op.path.startswith(OWN_PATH))
     busy = joined((op.start, op.end + SHORTEST_NS) for op in late)
     for client in clients:
@@ -79,15 +96,17 @@ def _unceased(clients: Collection[Client], begun: int, since: int) -> Iterator[R
         unexplained = [op for op in bad if op.path == client.path and not covered(busy, op.start, op.end + 1)]
         for reason in sorted({op.reason for op in unexplained} - old_reasons):
             failures = [op for op in unexplained if op.reason == reason]
-            occasions = len(joined(((op.start, op.start) for op in failures), SHORTEST_NS))
-            relapses = Relapses(client, failures, occasions, since)
+            occasions = joined(((op.start, op.start) for op in failures), gap_ns=SHORTEST_NS)
+            relapses = Relapses(client, failures, times=len(occasions), since=since)
             if not _have_ceased(relapses):
                 yield relapses
 
 
 def _have_ceased(relapses: Relapses) -> bool:
     """Return whether the client has been free of these failures for long enough."""
-    last = relapses.failures[-1].start
-    usual_gaps = GAPS * (last - relapses.since) / relapses.times
-    needed = min(usual_gaps, QUIET_NS if relapses.times > 1 else AFTER_A_STRAY_NS)
-    return relapses.client.operations[-1].start - last >= max(needed, LONGEST_NS)
+    last_failure = relapses.failures[-1].start
+    quiet_ns = relapses.client.operations[-1].start - last_failure
+    several_gaps_ns = GAPS * (last_failure - relapses.since) / relapses.times
+    longest_wait_ns = QUIET_NS if relapses.times > 1 else AFTER_A_STRAY_NS
+    needed_ns = min(several_gaps_ns, longest_wait_ns)
+    return quiet_ns >= max(needed_ns, LONGEST_NS)

@@ -16,12 +16,14 @@ __all__ = ["HISTORY", "T0", "Round", "superseded"]
 def superseded(attempts: Iterable[Round]) -> set[int]:
     """Return the numbers of an experiment's rounds whose times say nothing about the platform.
 
-    Either our own trouble has spoilt the round, or a slow machine left it untimed and a later retry has replaced it.
+    Either its recording is incomplete, because one of our processes died or our disk was full (`own_trouble` in
+    round.json). Or our machine was too slow to time it, and a later retry (`retimes`) has replaced it.
     """
     numbers: set[int] = set()
     attempts_by_original: dict[int, list[int]] = {}
     for attempt in attempts:
-        earlier = attempts_by_original.setdefault(attempt.repeats or attempt.number, [])
+        original = attempt.repeats or attempt.number  # `repeats` is the number of the round that a retry repeats
+        earlier = attempts_by_original.setdefault(original, [])
         if attempt.settings.get("own_trouble"):
             numbers.add(attempt.number)
         elif attempt.settings.get("retimes"):

@@ -2,6 +2,9 @@
 
 Locust's simulated people arrive at a rate, and each makes one *visit* of several requests. Requests that the platform
 itself held back, by failing or answering slowly, do not count as missing.
+
+`recorded.arrivals` has one record for each visit, from `due` to `end`. Its outcome is `behind` if Locust was too busy
+to start it, and `crowded` if too many other people were waiting.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.recording.files import ARRIVALS
 
 LOCUST_RATE: Final = "locust_rate"
+"""The key in round.json for the requests a second that Locust had to send."""
 LEAST_SHARE = 0.8
 """A round counts if Locust sent this share of its load."""
 WAITS_NS = 1_000_000_000
@@ -50,19 +54,23 @@ def missing_arrivals(recorded: Round) -> str:
     due_times = sorted(each.due for each in recorded.arrivals)
     usual_gap = median([later - earlier for earlier, later in pairwise(due_times)] or [0])
     slowest_visit = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
+    tolerated = VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS))
     longest = _longest_time_without_visits(recorded, sent)
-    if longest <= VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS)):
+    if longest <= tolerated:
         return ""
     return f"{ARRIVALS} is incomplete: it has no people for {longest / 1e9:.1f} s in which Locust sent requests"
 
 
 def _longest_time_without_visits(recorded: Round, sent: list[int]) -> int:
     """Return the longest time (ns) in which requests were sent, at these sorted times, but no visit was recorded."""
-    visits = joined([(sent[0], sent[0]), *((each.due, each.end) for each in recorded.arrivals), (sent[-1], sent[-1])])
-    held_back, longest = _held_back(recorded), 0
-    for (_, gap_start), (gap_end, _) in pairwise(visits):
+    visits = [(each.due, each.end) for each in recorded.arrivals]
+    edges = [(sent[0], sent[0]), (sent[-1], sent[-1])]  # these empty spans reveal a gap at either end
+    held_back = _held_back(recorded)
+    longest = 0
+    for (_, gap_start), (gap_end, _) in pairwise(joined(visits + edges)):
         if in_gap := sent[bisect_left(sent, gap_start) : bisect_right(sent, gap_end)]:
-            longest = max(longest, in_gap[-1] - in_gap[0] - covered(held_back, in_gap[0], in_gap[-1]))
+            first, last = in_gap[0], in_gap[-1]
+            longest = max(longest, last - first - covered(held_back, first, last))
     return longest
 
 
@@ -74,8 +82,10 @@ def _share_of_people(recorded: Round) -> float:
 def _share_of_requests(recorded: Round, rate: float) -> float:
     """Return the requests sent, as a share of those that were due while the platform answered."""
     requests = recorded.clients[LOCUST].operations
-    start, end = requests[0].start + VISIT_NS, requests[-1].start
-    due = rate * (end - start - covered(_held_back(recorded), start, end)) / 1e9
+    start = requests[0].start + VISIT_NS  # the load has reached its rate by then
+    end = requests[-1].start
+    unhindered_ns = end - start - covered(_held_back(recorded), start, end)
+    due = rate * unhindered_ns / 1e9
     return len(requests) / due if due > 0 else 1.0
 
 

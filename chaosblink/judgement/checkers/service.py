@@ -2,7 +2,7 @@
 
 It compares a client's last window with its last one before the fault. A window is about 50 operations, and lasts 3 to
 10 s. An operation is bad if it fails or is too slow. In this module, `begun` is when the fault's injection began, and
-`calm` is when every client had recovered (both in ns).
+`calm` is when every client had recovered (both in ns). A prober is a client that starts operations at a fixed rate.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ class Tolerance:
     """The fewest operations that the later window needs for this comparison."""
 
 
-TOLERANCES = (Tolerance("median", 0.5, 3, 100, 5), Tolerance("90th percentile", 0.9, 3, 750, 1))
+TOLERANCES = (
+    Tolerance("median", quantile=0.5, factor=3, plus_ms=100, fewest=5),
+    Tolerance("90th percentile", quantile=0.9, factor=3, plus_ms=750, fewest=1),
+)
 STRAYS = 1
 """How many bad operations a window may have. The run waits for a clean window, but one may fail before it stops."""
 RECENT = 3
@@ -51,8 +54,9 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     A client also counts if it was without service for over 3 s between the previous round and the fault.
     `margin` is a factor on the tolerances for latency.
     """
-    clients, begun = list(recorded.clients.values()), fault_begun(recorded)
-    calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
+    clients = list(recorded.clients.values())
+    begun = fault_begun(recorded)
+    calm = calm_since(clients, fault_over=max(recorded.hit_at, recorded.reverted or 0))
     rare_failures = {path: Fact(What.RELAPSES, [path], detail=why) for path, why in still_failing(recorded).items()}
 
     def trouble(client: Client) -> Fact | None:
@@ -60,7 +64,8 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
 
     worse = [fact for client in clients if (fact := trouble(client))]
     if len(worse) > bound:
-        return replace(Finding.of("fail", len(worse), *worse), why=names([*map(str, worse)]))
+        first_few = names([str(fact) for fact in worse])
+        return replace(Finding.of("fail", len(worse), *worse), why=first_few)
     if failed_baseline := [str(fact) for client in clients if (fact := failing(until(client, begun)))]:
         return unknown(f"before the fault, {names(failed_baseline)}")
     if thin := [why for each in clients if (why := _too_short(recorded, each, begun))]:
@@ -107,9 +112,11 @@ def down_before(client: Client, begun: int) -> Fact | None:
     before = until(client, begun)
     if sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
         return None
-    ms = round(sum(failures_of(before, before.operations[0].end).lengths_ms), 1)
-    fact = Fact(What.DOWN_BEFORE, [client.title], ms=ms, errors=errors_of(before.operations))
-    return fact if ms > milliseconds(SHORTEST_NS) else None
+    first_success = before.operations[0].end
+    down_ms = round(sum(failures_of(before, first_success).lengths_ms), 1)
+    if down_ms <= milliseconds(SHORTEST_NS):
+        return None
+    return Fact(What.DOWN_BEFORE, [client.title], ms=down_ms, errors=errors_of(before.operations))
 
 
 def failing(client: Client, strays: int = STRAYS) -> Fact | None:
@@ -125,16 +132,20 @@ def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fact
 
     Operations before `calm` belong to the outage. With a `margin` below 1, only that share of each tolerance applies.
     """
-    if found := failing(client):
-        return found
-    before, window = until(client, begun), last_window(client.operations)
-    earlier = before.by_request() if client.pause_ms else {"": last_window(before.operations)}
+    if errors := failing(client):
+        return errors
+    before = until(client, begun)
+    window = last_window(client.operations)
+    # A client that waits for its answers is compared by kind of request. A prober has one kind, without a name.
+    waits_for_answers = bool(client.pause_ms)
+    baselines = before.by_request() if waits_for_answers else {"": last_window(before.operations)}
     for request, operations in client.by_request().items():
-        later = latest_operations(operations, window[0].start, calm)
-        if len(later) > STRAYS and all(op.outcome != "ok" for op in later):
-            return Fact(What.FAILED_TO_THE_END, [described(client, request)], errors=errors_of(later))
-        if found := _slower(described(client, request), earlier.get(request, ()), later, margin):
-            return found
+        name = described(client, request)
+        latest = latest_operations(operations, window[0].start, calm)
+        if len(latest) > STRAYS and all(op.outcome != "ok" for op in latest):
+            return Fact(What.FAILED_TO_THE_END, [name], errors=errors_of(latest))
+        if slowdown := _slower(name, baselines.get(request, ()), latest, margin):
+            return slowdown
     return None
 
 
@@ -146,10 +157,15 @@ def latest_operations(operations: Sequence[Operation], since: int, calm: int) ->
 
 def _slower(name: str, earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> Fact | None:
     """Return how the later latencies exceed a tolerance over the earlier ones; None if they do not."""
-    before, after = _latencies(earlier), _latencies(later)
-    for tolerance in (each for each in TOLERANCES if before and len(after) >= each.fewest):
-        was, now = quantile(before, tolerance.quantile), quantile(after, tolerance.quantile)
-        allowed = was + margin * ((tolerance.factor - 1) * was + tolerance.plus_ms)
+    before = _latencies(earlier)
+    after = _latencies(later)
+    for tolerance in TOLERANCES:
+        if not before or len(after) < tolerance.fewest:
+            continue
+        was = quantile(before, tolerance.quantile)
+        now = quantile(after, tolerance.quantile)
+        tolerated_rise = (tolerance.factor - 1) * was + tolerance.plus_ms
+        allowed = was + margin * tolerated_rise
         if now > allowed:
             return Fact(What.STAYED_SLOW, [name], ms=now, was_ms=was, limit_ms=round(allowed), detail=tolerance.name)
     return None
@@ -183,10 +199,13 @@ def phases(recorded: Round, path: str) -> dict[str, Phase] | None:
     client = recorded.clients.get(path)
     if recorded.t0 is None or client is None or not client.operations:
         return None
-    t0, operations = recorded.t0, client.operations
-    found, last = outage_of(client, t0), operations[-1].start
-    back = t0 + int(found.failures.recovery_ms * 1e6) if found.ended else last
-    over = max(back, recorded.reverted or t0, t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6))
+    t0 = recorded.t0
+    operations = client.operations
+    last = operations[-1].start
+    outage = outage_of(client, t0)
+    recovered_at = t0 + int(outage.failures.recovery_ms * 1e6) if outage.ended else last
+    redundant_at = t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6)
+    over = max(recovered_at, recorded.reverted or t0, redundant_at)
     return {
         "before": _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
         "during": _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
@@ -194,8 +213,12 @@ def phases(recorded: Round, path: str) -> dict[str, Phase] | None:
     }
 
 
-def _phase(operations: Sequence[Operation], ns: int) -> Phase:
+def _phase(operations: Sequence[Operation], length_ns: int) -> Phase:
     good = _latencies(operations)
-    per_second = round(len(good) / (ns / 1e9), 1) if ns > 0 else None
-    middle, p99 = (round(median(good), 1), good[len(good) * 99 // 100]) if good else (None, None)
-    return Phase(len(operations), len(operations) - len(good), per_second, middle, p99)
+    return Phase(
+        operations=len(operations),
+        bad=len(operations) - len(good),
+        per_second=round(len(good) / (length_ns / 1e9), 1) if length_ns > 0 else None,
+        median_ms=round(median(good), 1) if good else None,
+        p99_ms=good[len(good) * 99 // 100] if good else None,
+    )

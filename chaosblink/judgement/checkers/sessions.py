@@ -27,5 +27,6 @@ def check(recorded: Round, bound: float) -> Finding:
         return unknown(f"no answer: {names(unanswered)}")
     if undecided:
         return Finding("not run", None, undecided[0].reason.removeprefix(OWN_RULE))
+    # Each check's `path` names the login that it belongs to. The check of a replaced token belongs to none.
     logins = len({each.path for each in recorded.sessions} - {"a replaced token"})
     return Finding("pass", len(wrong), f"{len(recorded.sessions)} checks of {logins} logins from before the fault")

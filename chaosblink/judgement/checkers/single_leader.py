@@ -2,6 +2,7 @@
 
 `leaders` supplies the evidence. There, a *term* is one server's time as leader. A patient writer has no deadline, and
 stays with its server during a failover. A confirmed write waits until a replica has it, and a plain write does not.
+The *victims* are the servers that the round's fault hit, at the time t0.
 """
 
 from __future__ import annotations
@@ -61,16 +62,17 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
 
 def one_at_a_time(recorded: Round, group: Peers, bound: float, may_return: bool) -> Finding:
     """Judge the acknowledgements of one store as `check` does; unknown if no client could have noticed two leaders."""
-    found = _overlaps(group.terms, may_return)
-    late = len({op for overlap in found for op in overlap.late})
-    if late > bound:
-        return Finding("fail", late, "; ".join(map(str, found[:NAMED])), facts=[each.fact for each in found[:NAMED]])
+    overlaps = _overlaps(group.terms, may_return)
+    late_writes = len({op for overlap in overlaps for op in overlap.late})
+    if late_writes > bound:
+        shown = overlaps[:NAMED]
+        return Finding("fail", late_writes, "; ".join(map(str, shown)), facts=[each.fact for each in shown])
     if gap := next(_gaps(recorded, group), ""):
         return unknown(gap)
     leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]
     acknowledged = sum(len(term.confirmed) for term in group.terms)
     parts = [f"{acknowledged} writes acknowledged; leaders in order: {names(leaders)}", *map(str, group.at_once)]
-    return Finding("pass", late, "; ".join(parts))
+    return Finding("pass", late_writes, "; ".join(parts))
 
 
 def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
@@ -81,29 +83,38 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
         yield f"{nameless} of {len(group.writes)} acknowledgements do not say which server gave them"
     if not any(op.start > (recorded.t0 or 0) for op in group.writes):
         yield f"no write to {group.store} was acknowledged after the fault"
-    stayed = any(store_of(op.path) == group.store for op in recorded.patient)
-    for both in group.at_once:
-        late = [op for op in both.old_writes if not is_plain(op)]
-        if both.lost_through_paths and not both.old_writes:
-            yield f"{both.old} may have accepted writes that we did not see: {both}"
-        if late and not group.refused_after(both.new, late[-1].end):
-            yield f"{both}; no client could tell whether both accepted writes"
-        elif not late and not stayed:
-            yield f"{both}; no client stayed with {both.old} to try it"
+    has_patient_writer = any(store_of(op.path) == group.store for op in recorded.patient)
+    for two_leaders in group.at_once:  # each is a time in which two servers claimed to lead
+        applications_lost_writes = two_leaders.lost_through_paths
+        if applications_lost_writes and not two_leaders.old_writes:
+            yield f"{two_leaders.old} may have accepted writes that we did not see: {two_leaders}"
+        confirmed_by_old = [op for op in two_leaders.old_writes if not is_plain(op)]
+        if confirmed_by_old and not group.refused_after(two_leaders.new, confirmed_by_old[-1].end):
+            yield f"{two_leaders}; no client could tell whether both accepted writes"
+        elif not confirmed_by_old and not has_patient_writer:
+            yield f"{two_leaders}; no client stayed with {two_leaders.old} to try it"
     if why := group.unheard(recorded.settings.get("victims", [])):
         yield why
 
 
-def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:
-    """Return the pairs of terms in which a leader confirmed writes after its successor's first one."""
-    firsts = {term: min(term.confirmed, key=lambda op: op.end) for term in led if term.confirmed}
-    found = []
-    for old, new in combinations(sorted(firsts, key=lambda term: firsts[term].end), 2):
-        first, last = firsts[new], new.confirmed[-1]
-        late = [op for op in old.after(first.end).confirmed if not may_return or op.end < last.start]
+def _overlaps(terms: list[Term], may_return: bool) -> list[Overlap]:
+    """Return the pairs of terms in which a leader confirmed writes after its successor's first one.
+
+    With `may_return`, writes after the successor's last one do not count, because the lead may have returned.
+    """
+    first_writes = {term: min(term.confirmed, key=lambda op: op.end) for term in terms if term.confirmed}
+    in_order = sorted(first_writes, key=lambda term: first_writes[term].end)
+    overlaps = []
+    for old, new in combinations(in_order, 2):
+        first_of_new = first_writes[new]
+        last_of_new = new.confirmed[-1]
+        late = old.after(first_of_new.end).confirmed
+        if may_return:
+            late = [op for op in late if op.end < last_of_new.start]
         if late and old.server != new.server:
-            found.append(Overlap(old.server, new.server, first, late, interleaved=last.start > late[0].end))
-    return found
+            interleaved = last_of_new.start > late[0].end
+            overlaps.append(Overlap(old.server, new.server, first_of_new, late, interleaved))
+    return overlaps
 
 
 ASKED = 10
@@ -116,13 +127,13 @@ def no_majority(recorded: Round, bound: float) -> Finding:
 
     That time begins when the last victim dies. It ends when the first victim answers again, because it may then vote.
     """
-    gone = _gone(recorded)
+    gone = _last_death(recorded)
     if gone is None:
         return unknown("it was not recorded when each victim died")
-    back = _back(recorded, gone)
+    back = _first_return(recorded, gone)
     if back is None:
         return unknown("no victim was recorded as down and then up again")
-    gone += recorded.unsure
+    gone += recorded.unsure  # the time of a death is only known to within this many ns
     writes = [op for op in recorded.probed if store_of(op.path) == recorded.store]
     meanwhile = [op for op in writes if op.start > gone and op.end < back]
     acknowledged = [op.id for op in meanwhile if op.outcome == "ok"]
@@ -136,13 +147,13 @@ def no_majority(recorded: Round, bound: float) -> Finding:
     return Finding("pass", len(acknowledged), f"{tried} writes tried in {window:g} ms without a majority")
 
 
-def _gone(recorded: Round) -> int | None:
+def _last_death(recorded: Round) -> int | None:
     """Return when the last victim was gone (ns)."""
     times = [entry.get("gone_at") for entry in recorded.proof.get("victims", [])]
     return max(times) if times and None not in times else None
 
 
-def _back(recorded: Round, gone: int) -> int | None:
+def _first_return(recorded: Round, gone: int) -> int | None:
     """Return when a silent victim answered again (ns): the earliest possible moment of that answer."""
     away: set[str] = set()
     for event in recorded.events:

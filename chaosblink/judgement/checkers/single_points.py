@@ -1,7 +1,7 @@
 """Checks that users were served while a server was away. If they were not, it is a single point of failure.
 
-The experiment takes its victims away for a planned time, and then undoes that fault. Only the service at the end of
-that time counts, so a failover may take as long as it needs.
+The experiment takes some servers (its victims) away for a planned time, and then undoes that fault. Only the service at
+the end of that time counts, so a failover may take as long as it needs.
 """
 
 from __future__ import annotations
@@ -30,28 +30,39 @@ def served_without(recorded: Round, bound: float, accepted: bool = False) -> Fin
     if why := next(_gaps(recorded), ""):
         return unknown(why)
     assert recorded.undone_at is not None
-    found = unaided.recovers_unaided(recorded, 0)
-    clients = [service.until(each, recorded.undone_at) for each in recorded.clients.values()]
-    if found.verdict != "fail" and (failing := list(filter(None, map(_failing, clients)))):
-        found = Finding("fail", len(failing), f"at the end of the fault, {names([*map(str, failing)])}", facts=failing)
-    if found.measured:
-        return replace(found, verdict="pass") if accepted or found.measured <= bound else found
-    if doubts := [why for each in clients if (why := _doubt(recorded, each))]:
+    finding = unaided.recovers_unaided(recorded, bound=0)  # its figure counts the clients without any service
+    clients_at_undo = [service.until(each, recorded.undone_at) for each in recorded.clients.values()]
+    if finding.verdict != "fail":
+        errors = [fact for client in clients_at_undo if (fact := _failing(client))]
+        if errors:
+            why = f"at the end of the fault, {names([str(fact) for fact in errors])}"
+            finding = Finding("fail", len(errors), why, facts=errors)
+
+    if affected_clients := finding.measured:
+        is_allowed = accepted or affected_clients <= bound
+        return replace(finding, verdict="pass") if is_allowed else finding
+    if doubts := [why for client in clients_at_undo if (why := _doubt(recorded, client))]:
         return unknown(f"at the end of the fault, {names(doubts)}")
-    return found
+    return finding
 
 
 def _gaps(recorded: Round) -> Iterator[str]:
     """Yield each reason why the round proves nothing, such as victims that returned early or bad service beforehand."""
-    if (hit := proof.check(recorded, 0)).verdict != "pass":
-        yield hit.why
-    end = next((event.data for event in recorded.events if event.kind == STILL_AWAY), None)
-    if end is None or recorded.undone_at is None or recorded.undone_at - recorded.hit_at < end["planned_s"] * 1e9:
+    fault_hit = proof.check(recorded, bound=0)
+    if fault_hit.verdict != "pass":
+        yield fault_hit.why
+
+    # At the end of the planned time, the experiment records which victims are still away.
+    still_away = next((event.data for event in recorded.events if event.kind == STILL_AWAY), None)
+    undone_at = recorded.undone_at
+    if still_away is None or undone_at is None or undone_at - recorded.hit_at < still_away["planned_s"] * 1e9:
         yield "the fault did not last as long as planned"
-    elif back := [name for name in recorded.settings["victims"] if name not in end["victims"]]:
+    elif back := [name for name in recorded.settings["victims"] if name not in still_away["victims"]]:
         yield f"{names(back)} returned before we undid the fault"
-    if (gone := proof.residue(recorded, 0)).verdict != "pass":  # it also finds a victim that was restarted
-        yield gone.why
+
+    undone_cleanly = proof.residue(recorded, bound=0)  # it also finds a victim that was restarted
+    if undone_cleanly.verdict != "pass":
+        yield undone_cleanly.why
     if not recorded.clients:
         yield "no client was recorded"
     for client in recorded.clients.values():
@@ -61,8 +72,10 @@ def _gaps(recorded: Round) -> Iterator[str]:
 
 def _failing(client: Client) -> Fact | None:
     """Return why a client still fails now and then, as it does if a load balancer keeps trying a dead server."""
-    return service.failing(client) if any(op.outcome != "ok" for op in client.operations[-FEWEST:]) else None
+    failed_lately = any(op.outcome != "ok" for op in client.operations[-FEWEST:])
+    return service.failing(client) if failed_lately else None
 
 
 def _doubt(recorded: Round, client: Client) -> str:
+    """Return why a client's good service is unproven: it had errors until shortly before, or too few operations."""
     return str(service.failing(client) or too_thin(recorded, client.path, recorded.hit_at))

@@ -1,7 +1,8 @@
 """Finds the stretches of a round in which its machine was slow. No answer of the platform is part of the evidence.
 
-The observer times a small fixed task again and again. *Slowness* is how many times as long as on our reference machine
-it takes. A late time in a slow stretch is not blamed on the platform.
+Our observer process times a small fixed task again and again, and records it as a MACHINE event, with the cores' `idle`
+share. *Slowness* is how many times as long as on our reference machine it takes. A time that misses its bound in a slow
+stretch is "not timed": it is not blamed on the platform.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ DRAINS_NS = 5_000_000_000
 BRIEFEST_NS = 3_000_000_000
 """A briefer slowness does not count: a server's start can slow down the fixed task for as long."""
 FEWEST_SAMPLES = 3
+"""With fewer samples, a time counts as not measured."""
 MOST_TAKEN = 0.9
 """The largest share of the CPU that counts as taken, so that the slowness stays finite."""
 MOST_LATE = 2
@@ -48,7 +50,9 @@ class Slowness:
 
     def __init__(self, events: Iterable[Event] = ()) -> None:
         self._paces: list[tuple[int, float]] = []
+        """The time (ns) of each sample, and the task's duration as a multiple of that on the reference machine."""
         self._taken: list[tuple[int, float]] = []
+        """The time (ns) of each sample, and the share of the CPU that other programs or a hypervisor took."""
         self.limit = SLOW
         """From here on, this machine is slow."""
         for event in events:
@@ -60,15 +64,17 @@ class Slowness:
             self._paces.append((event.at, event.data["work_us"] / REFERENCE_US))
         elif about_others(event):
             self._taken.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
-        if event.kind == STOLEN:
+        if event.kind == STOLEN:  # only an observer in a pod records these
             self.limit = SLOW_IN_A_POD
 
     def between(self, start: int, end: int) -> float:
         """Return the slowness in this time (ns); 0 if it was not measured."""
-        paces, taken = (_within(samples, start, end) for samples in (self._paces, self._taken))
+        paces = _within(self._paces, start, end)
+        taken = _within(self._taken, start, end)
         if len(paces) < FEWEST_SAMPLES:
             return 0.0
-        return median(paces) / (1 - min(MOST_TAKEN, fmean(taken or [0])))
+        share_left = 1 - min(MOST_TAKEN, fmean(taken or [0]))
+        return median(paces) / share_left
 
     def is_slow(self, start: int, end: int) -> bool:
         """Return whether the machine was slow in this time as a whole."""
@@ -80,9 +86,12 @@ class Slowness:
 
     def stretches(self, drains_ns: int = DRAINS_NS) -> list[Span]:
         """Return the times in which the machine was slow, in order."""
-        series = (list(each) for slow, each in groupby(self.curve(), key=lambda one: one[1] >= self.limit) if slow)
-        spans = ((points[0][0], points[-1][0]) for points in series)
-        return joined((start, end + drains_ns) for start, end in spans if end - start >= BRIEFEST_NS)
+        spans = []
+        for is_slow, points in groupby(self.curve(), key=lambda point: point[1] >= self.limit):
+            times = [at for at, _ in points]
+            if is_slow and times[-1] - times[0] >= BRIEFEST_NS:
+                spans.append((times[0], times[-1] + drains_ns))
+        return joined(spans)
 
 
 def about_machine(event: Event) -> bool:
@@ -91,18 +100,25 @@ def about_machine(event: Event) -> bool:
 
 
 def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[float]:
-    first, last = bisect_left(samples, (start,)), bisect_right(samples, (end + 1,))
+    """Return the values of the samples from `start` to `end` (ns), both included."""
+    first = bisect_left(samples, (start,))
+    last = bisect_right(samples, (end + 1,))
     return [value for _, value in samples[first:last]]
 
 
 def slow_stretches(recorded: Round) -> list[Span]:
     """Return when a round's machine was slow."""
-    if not recorded.rules.slow_stretches:
+    if not recorded.rules.slow_stretches:  # an older release recorded the round
         return []
-    found = Slowness(recorded.events).stretches()
-    if found and found[0][0] - recorded.events[0].at < SMOOTHED_NS:  # logins go on before the first sample
-        found.append((min([found[0][0], *(op.start for op in recorded.operations)]), found[0][0]))
-    return joined(found)
+    stretches = Slowness(recorded.events).stretches()
+    if not stretches:
+        return []
+    first_slow, _ = stretches[0]
+    was_slow_from_the_start = first_slow - recorded.events[0].at < SMOOTHED_NS
+    if was_slow_from_the_start:  # logins begin before the first sample, so the stretch reaches back to cover them
+        earliest = min([first_slow, *(op.start for op in recorded.operations)])
+        stretches.append((earliest, first_slow))
+    return joined(stretches)
 
 
 def untimed(recorded: Round) -> list[Span]:
@@ -120,9 +136,13 @@ def starved(recorded: Round, spans: list[Span]) -> bool:
     if recorded.settings.get("control", {}).get("outcome") == "machine too slow":  # as 0.3.0 recorded it
         return True
     slow = slow_stretches(recorded)
-    samples = [each for each in recorded.events if each.kind == MACHINE and covered(spans, each.at, each.at + 1)]
-    full = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and covered(slow, each.at, each.at + 1)]
-    return 2 * len(full) > len(samples)
+    samples = [each for each in recorded.events if each.kind == MACHINE and _contains(spans, each.at)]
+    starving = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and _contains(slow, each.at)]
+    return 2 * len(starving) > len(samples)
+
+
+def _contains(spans: list[Span], moment: int) -> bool:
+    return covered(spans, moment, moment + 1) > 0
 
 
 def idle_before(recorded: Round) -> float:

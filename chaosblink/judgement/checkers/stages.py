@@ -1,7 +1,8 @@
 """Checks that a staged fault hit at its stage of the failover, and how quickly.
 
 Such an experiment injects a fault, waits until the servers' logs show a stage such as `promoting`, and then undoes the
-fault or injects a second one.
+fault or injects a second one. In the timeline, a fault is `bitten` once it has taken effect, and `healed` once it is
+completely undone.
 """
 
 from __future__ import annotations
@@ -20,22 +21,27 @@ def stage_hit(recorded: Round, bound: float) -> Finding:
     The timeline has the log line that shows the stage. The line's own timestamp counts if it has milliseconds;
     otherwise, the time at which we read it. If the stage is not reached within 60 s, the finding is unknown.
     """
-    found = [event for event in recorded.events if event.kind == STAGE]
-    if not found:
+    stage_events = [event for event in recorded.events if event.kind == STAGE]
+    if not stage_events:
         return unknown("the failover was not seen to reach its stage")
-    event = max(found, key=lambda each: each.data["reaction_ms"])
-    stage, reaction, victims = event.data["stage"], event.data["reaction_ms"], event.data["victims"]
-    if event.at < recorded.hit_at:
+    slowest = max(stage_events, key=lambda event: event.data["reaction_ms"])
+    stage = slowest.data["stage"]
+    reaction_ms = slowest.data["reaction_ms"]
+    victims = slowest.data["victims"]
+    if slowest.at < recorded.hit_at:
         return unknown(f"the stage {stage} came before the fault, so it belongs to another failover")
-    if not _followed(recorded, event):
-        return unknown(f"no proof that `{event.data['then']}` hit {names(victims)} at the stage {stage}")
-    when = f"{event.data['instance']} reached the stage {stage} after {milliseconds(event.at - recorded.hit_at):g} ms"
-    why = f"{when}; `{event.data['then']}` hit {names(victims)} {reaction:g} ms later"
-    fact = Fact(What.STAGE_HIT, server=event.data["instance"], ms=reaction, detail=why)
-    return Finding.of("pass" if reaction <= bound else "fail", reaction, fact)
+    reaction = slowest.data["then"]  # `revert`, or the name of the second fault
+    if not _reaction_is_proven(recorded, slowest):
+        return unknown(f"no proof that `{reaction}` hit {names(victims)} at the stage {stage}")
+
+    server = slowest.data["instance"]
+    reached = f"{server} reached the stage {stage} after {milliseconds(slowest.at - recorded.hit_at):g} ms"
+    why = f"{reached}; `{reaction}` hit {names(victims)} {reaction_ms:g} ms later"
+    fact = Fact(What.STAGE_HIT, server=server, ms=reaction_ms, detail=why)
+    return Finding.of("pass" if reaction_ms <= bound else "fail", reaction_ms, fact)
 
 
-def _followed(recorded: Round, stage: Event) -> bool:
+def _reaction_is_proven(recorded: Round, stage: Event) -> bool:
     """Return whether the timeline proves the reaction to a stage: the second fault hit, or the first was undone."""
     proofs = recorded.faults("healed" if stage.data["then"] == "revert" else "bitten")
     return any(each.at >= stage.at and each.data["victims"] == stage.data["victims"] for each in proofs)

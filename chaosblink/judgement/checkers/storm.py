@@ -1,7 +1,8 @@
 """Checks a storm: its faults hit and were undone, logins and redundancy returned, one server led, and what was lost.
 
 A storm is one long round with several *waves*. Each wave injects some faults at once, undoes them, and waits for the
-recovery. A confirmed write waits until a replica has it, and a plain write does not.
+recovery. In the timeline, a fault is `bitten` once it has taken effect, `reverted` when it is undone, and `healed` once
+no trace is left. A confirmed write waits until a replica has it, and a plain write does not.
 """
 
 from __future__ import annotations
@@ -55,11 +56,13 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
         long_series = [ops for ops in series if len(ops) >= IN_A_ROW]
         if not long_series:
             return unknown(f"{IN_A_ROW} successful logins in a row were not recorded")
-        failed_since = sum(op.outcome != "ok" for op in logins if op.start > long_series[-1][-1].start)
-        if long_series[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
+        last_long = long_series[-1]
+        failed_since = sum(op.outcome != "ok" for op in logins if op.start > last_long[-1].start)
+        if last_long[0].outcome != "ok" or failed_since >= IN_A_ROW:
             return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
-        ms = 0.0 if long_series[-1] is series[0] else milliseconds(long_series[-1][0].end - ended)
-        if wave.rules.held_is_down:
+        were_back_at_once = last_long is series[0]
+        ms = 0.0 if were_back_at_once else milliseconds(last_long[0].end - ended)
+        if wave.rules.held_is_down:  # logins that hang without failing are an outage too
             ms = max(ms, outage_of(wave.users_of("login")[0], ended).ms)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
@@ -72,8 +75,8 @@ def storm_leaders(recorded: Round, bound: float) -> Finding:
 
     def judge(wave: Round, _ended: int) -> Finding:
         findings = [one_at_a_time(wave, peers(wave, store), bound, may_return=True) for store in wave.stores("all")]
-        if wrong := [found for found in findings if found.verdict != "pass"]:
-            return worst(wrong)
+        if not_passed := [finding for finding in findings if finding.verdict != "pass"]:
+            return worst(not_passed)
         return Finding("pass", 0, "one leader at a time") if findings else unknown("no client wrote to a store")
 
     return _each_wave(recorded, judge)
@@ -85,48 +88,58 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
 
     The patient writers wait for a replica, so they may lose nothing. `stores` and `copies` are as in `durability`.
     """
-    found = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
-    judged = recorded.stores(stores)
-    lost_ids = {each for copy in durability.copies_of(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
-    if found.verdict == "fail" or not lost_ids:
-        return found
+    # With an infinite bound, this fails only for damage that no bound allows, such as duplicates.
+    unbounded = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
+    checked_stores = recorded.stores(stores)
+    on_servers = durability.copies_of(recorded, checked_stores)
+    lost_ids = {each for copy in on_servers for each in (*copy.lost, *copy.lost_plain)}
+    if unbounded.verdict == "fail" or not lost_ids:
+        return unbounded
     if confirmed := sum(op.id in lost_ids and not durability.is_plain(op) for op in recorded.patient):
         why = f"{confirmed} writes that a replica had confirmed were lost"
-        return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *found.facts])
-    moments = {store: durability.moments_in(recorded, store, "bitten", "reverted") for store in judged}
-    writes = [op for op in recorded.written if op.outcome == "ok" and store_of(op.path) in judged]
-    farthest_ms = max(distance_ms(op, moments[store_of(op.path)] or [0]) for op in writes if op.id in lost_ids)
+        return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *unbounded.facts])
+
+    moments = {store: durability.moments_in(recorded, store, "bitten", "reverted") for store in checked_stores}
+    writes = [op for op in recorded.written if op.outcome == "ok" and store_of(op.path) in checked_stores]
+    lost_writes = [op for op in writes if op.id in lost_ids]
+    # In a store that no fault hit, the distance counts from the clock's zero.
+    farthest_ms = max(distance_ms(op, moments[store_of(op.path)] or [0]) for op in lost_writes)
+    loss = Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms)
     if farthest_ms > bound:
-        return Finding.of(
-            "fail",
-            farthest_ms,
-            Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms, limit_ms=bound),
-        )
-    if found.verdict != "pass":
-        return found
-    lost = Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms)
-    return Finding.of("pass", farthest_ms, lost, *durability.caveats(recorded, judged))
+        return Finding.of("fail", farthest_ms, structs.replace(loss, limit_ms=bound))
+    if unbounded.verdict != "pass":
+        return unbounded
+    return Finding.of("pass", farthest_ms, loss, *durability.caveats(recorded, checked_stores))
 
 
 def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Finding:
     """Return the worst finding of all waves. `judge` gets a wave's part of the round, and when its faults ended."""
     planned = next((event.data["waves"] for event in recorded.events if "waves" in event.data), 0)
     starts = [event for event in recorded.events if "wave" in event.data]
+    ends = [*(event.at for event in starts[1:]), math.inf]  # a wave lasts until the next one starts
     findings = []
-    for start, end in zip(starts, [*(event.at for event in starts[1:]), math.inf], strict=False):
-        events = [event for event in recorded.events if start.at <= event.at < end]
-        operations = [op for op in recorded.operations if start.at <= op.end < end]
-        patient = [op for op in recorded.patient if start.at <= op.start and op.end < end]
-        stock = [op for op in recorded.applications if start.at <= op.end < end]
-        wave = replace(recorded, events=events, operations=operations, patient=patient, applications=stock)
+    for start, end in zip(starts, ends, strict=False):
+        wave = _part_of(recorded, start.at, end)
         hit = {event.data["id"] for event in wave.faults("bitten") if proven(event.data.get("proof") or {})}
         undone = hit & {event.data["id"] for event in wave.faults("healed")}
         if wave.reverted is None or len(undone) < start.data["faults"]:
-            found = unknown(f"only {len(undone)} of {start.data['faults']} faults were proven and undone")
+            finding = unknown(f"only {len(undone)} of {start.data['faults']} faults were proven and undone")
         else:
-            found = judge(wave, wave.reverted)
-        facts = [structs.replace(fact, wave=start.data["wave"]) for fact in found.stated]
-        findings.append(replace(found, why=f"wave {start.data['wave']}: {found.why}", facts=facts))
+            finding = judge(wave, wave.reverted)
+        number = start.data["wave"]
+        facts = [structs.replace(fact, wave=number) for fact in finding.stated]
+        findings.append(replace(finding, why=f"wave {number}: {finding.why}", facts=facts))
     if not planned or len(starts) != planned:
         findings.append(unknown(f"{len(starts)} of {planned} planned waves were recorded"))
     return worst(findings)
+
+
+def _part_of(recorded: Round, start: int, end: float) -> Round:
+    """Return a round with only the events and operations from `start` to `end` (ns)."""
+    return replace(
+        recorded,
+        events=[event for event in recorded.events if start <= event.at < end],
+        operations=[op for op in recorded.operations if start <= op.end < end],
+        patient=[op for op in recorded.patient if start <= op.start and op.end < end],
+        applications=[op for op in recorded.applications if start <= op.end < end],
+    )

@@ -2,6 +2,10 @@
 
 Each transfer reads both balances and the id of the last transfer, and moves 1 from account `a` to account `b`. The
 balances must add up to 0, and each transfer must read what the previous one wrote.
+
+A transfer is part of an ordinary write, and has that operation's id. `Transfer.found` is what it read: for each
+account, the id of the last transfer and the balance. A write that was not acknowledged is *unsure*: it may have been a
+transfer, and may have taken effect. `done` always lists the acknowledged transfers, each with its operation.
 """
 
 from __future__ import annotations
@@ -34,7 +38,7 @@ def check(recorded: Round, bound: float) -> Finding:
         reads = [f"{transfer.id} read {_balances(transfer) or 'no account'}" for transfer in wrong]
         fact = Fact(What.NOT_SERIALIZABLE, ids=[transfer.id for transfer in wrong], detail=names(reads))
         return Finding.of("fail", len(wrong), fact)
-    return _proven(recorded, done, "each read what the previous one wrote, and the balances added up")
+    return _pass_if_proven(recorded, done, "each read what the previous one wrote, and the balances added up")
 
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
@@ -50,7 +54,7 @@ def reads_in_order(recorded: Round, bound: float) -> Finding:
         return Finding.of("fail", len(wrong), Fact(What.STALE_READS, count=len(wrong), detail=names(offenders)))
     if bound < 1 and (why := _out_of_turn(done, _unsure(recorded, done))):
         return Finding.of("fail", 1, Fact(What.OUT_OF_TURN, detail=why))
-    return _proven(recorded, done, "no stale reads")
+    return _pass_if_proven(recorded, done, "no stale reads")
 
 
 def _unsure(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
@@ -70,17 +74,18 @@ def accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Tr
 
     An unacknowledged operation counts as a write only if a transfer read its id.
     """
-    sure, found = set(), set()
+    acknowledged_ids = set()
+    values_read = set()
     for op, transfer in done:
-        sure.add(op.id)
-        for account, (last, _) in transfer.found.items():
-            found.add((account, last))
-            yield Access(account, last, False, op.start, op.end)
-            yield Access(account, op.id, True, op.start, op.end)
-    started = {op.id: op.start for op in operations if op.id not in sure}
-    for account, last in found:
-        if last in started:
-            yield Access(account, last, True, started[last])
+        acknowledged_ids.add(op.id)
+        for account, (previous_id, _) in transfer.found.items():
+            values_read.add((account, previous_id))
+            yield Access(account, previous_id, writes=False, start=op.start, end=op.end)
+            yield Access(account, op.id, writes=True, start=op.start, end=op.end)
+    unsure_starts = {op.id: op.start for op in operations if op.id not in acknowledged_ids}
+    for account, previous_id in values_read:
+        if previous_id in unsure_starts:
+            yield Access(account, previous_id, writes=True, start=unsure_starts[previous_id])
 
 
 def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) -> list[Transfer]:
@@ -99,20 +104,24 @@ def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) 
         """Return whether what a transfer read is wrong by itself, whatever the order."""
         if transfer.found.keys() != {"a", "b"}:
             return True
-        (previous, balance_a), (previous_of_b, balance_b) = transfer.found["a"], transfer.found["b"]
+        previous, balance_a = transfer.found["a"]
+        previous_of_b, balance_b = transfer.found["b"]
         if previous != previous_of_b or balance_a + balance_b != 0 or previous == transfer.id:
             return True
-        if not previous:
+        if not previous:  # the first transfer must find empty accounts
             return balance_b != 0
-        return not ((previous in by_id or previous in unsure) and 0 < balance_b < len(transfers) + len(unsure))
+        previous_exists = previous in by_id or previous in unsure
+        most_transfers = len(transfers) + len(unsure)
+        return not (previous_exists and 0 < balance_b < most_transfers)
 
     if impossible := next(filter(is_impossible, transfers), None):
         return [impossible]
-    # Both also keep the transfer whose reading showed it.
+
+    # The id at each place, and the place of each id. Each comes with its witness: the transfer whose read showed it.
     holders: dict[int, tuple[str, Transfer]] = {}
     places: dict[str, tuple[int, Transfer]] = {}
     for transfer in transfers:
-        if by_id[transfer.id] is not transfer:
+        if by_id[transfer.id] is not transfer:  # two transfers have one id
             return [transfer, by_id[transfer.id]]
         for place, name in _places(transfer):
             known_holder, witness = holders.setdefault(place, (name, transfer))
@@ -126,8 +135,8 @@ def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) 
 
 def _places(transfer: Transfer) -> list[tuple[int, str]]:
     """Return the place (from 1) and id of this transfer's predecessor, and those of the transfer itself."""
-    last, b = transfer.found["b"]
-    return [(b, last), (b + 1, transfer.id)]
+    previous_id, balance = transfer.found["b"]
+    return [(balance, previous_id), (balance + 1, transfer.id)]
 
 
 def _out_of_turn(done: list[tuple[Operation, Transfer]], unsure: dict[str, int]) -> str:
@@ -138,14 +147,20 @@ def _out_of_turn(done: list[tuple[Operation, Transfer]], unsure: dict[str, int])
     """
     if not_one_by_one([transfer for _, transfer in done], unsure):
         return ""
-    holders = dict(pair for _, transfer in done for pair in _places(transfer))
-    named, sure = set(holders.values()), {op.id: op for op, _ in done}
-    spare = iter(sorted((name for name in unsure if name not in named), key=unsure.__getitem__))
-    began, latest = -inf, ""
-    for place in range(1, max(holders, default=0) + 1):
-        name = holders.get(place) or next(spare)
-        began, latest = max((began, latest), (sure[name].start if name in sure else unsure[name], name))
-        if name in sure and sure[name].end < began:
+    id_at_place = {place: name for _, transfer in done for place, name in _places(transfer)}
+    placed = set(id_at_place.values())
+    sure = {op.id: op for op, _ in done}
+    unplaced = [name for name in unsure if name not in placed]
+    gap_fillers = iter(sorted(unplaced, key=lambda name: unsure[name]))
+
+    # Walk through the order, and remember which transfer so far began last.
+    latest_start, latest = -inf, ""
+    for place in range(1, max(id_at_place, default=0) + 1):
+        name = id_at_place.get(place) or next(gap_fillers)
+        start = sure[name].start if name in sure else unsure[name]
+        if (start, name) > (latest_start, latest):
+            latest_start, latest = start, name
+        if name in sure and sure[name].end < latest_start:
             return f"by the balance that {name} read, {latest} came before it, but began only after {name} had ended"
     return ""
 
@@ -163,15 +178,17 @@ def _describe_access(access: Access, since: int) -> str:
     return f"{access.value or 'nothing'} was {done} row {access.key!r} {when} ms"
 
 
-def _proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:
+def _pass_if_proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:
     """Return a pass, unless too few transfers were acknowledged to prove anything."""
     before = sum(op.end <= recorded.hit_at for op, _ in done)
     after = sum(op.start > recorded.hit_at for op, _ in done)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
     group = peers(recorded, store_of(done[0][0].path))
-    named = not group.nameless and group.terms == group.watched
-    for term in filter(group.lasts, group.watched):
-        if named and {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done):
+    every_write_names_its_server = not group.nameless and group.terms == group.watched
+    final_terms = filter(group.lasts, group.watched)  # of the servers that led when the recording ended
+    for term in final_terms:
+        took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done)
+        if every_write_names_its_server and took_no_transfer:
             return unknown(f"{term.server} led at the end, but no transfer reached it: nothing is proven")
     return Finding("pass", 0, f"{len(done)} transfers: {why}")

@@ -28,10 +28,14 @@ def last_window(operations: Sequence[Operation]) -> Sequence[Operation]:
     """Return the last window of operations that are in the order of their start; all of them if they fill none."""
     if not operations:
         return operations
-    shortest, longest = (
-        bisect_left(operations, operations[-1].start - ns, key=lambda op: op.start) for ns in (SHORTEST_NS, LONGEST_NS)
-    )
-    return operations[max(longest, min(shortest, len(operations) - OPERATIONS)) :]
+
+    def first_of_last(ns: int) -> int:
+        """Return the index of the first operation that started at most `ns` before the last one."""
+        return bisect_left(operations, operations[-1].start - ns, key=lambda op: op.start)
+
+    enough_time_and_operations = min(first_of_last(SHORTEST_NS), len(operations) - OPERATIONS)
+    first = max(first_of_last(LONGEST_NS), enough_time_and_operations)
+    return operations[first:]
 
 
 def by_outcome(operations: Iterable[Operation]) -> list[list[Operation]]:
@@ -41,13 +45,13 @@ def by_outcome(operations: Iterable[Operation]) -> list[list[Operation]]:
 
 def joined(spans: Iterable[Span], gap_ns: int = 0) -> list[Span]:
     """Return the spans in order, merging those that overlap or are at most `gap_ns` apart."""
-    found: list[Span] = []
+    merged: list[Span] = []
     for start, end in sorted(spans):
-        if found and start <= found[-1][1] + gap_ns:
-            found[-1] = (found[-1][0], max(found[-1][1], end))
+        if merged and start <= merged[-1][1] + gap_ns:
+            merged[-1] = (merged[-1][0], max(merged[-1][1], end))
         else:
-            found.append((start, end))
-    return found
+            merged.append((start, end))
+    return merged
 
 
 def covered(spans: Iterable[Span], start: float, end: float) -> int:
