@@ -1,7 +1,10 @@
-"""Answers two questions about a promise that was not kept, for the rules in `late_rules`.
+"""Answers two questions about a promise that was not kept in a round, for the rules in `late_rules`.
 
 Would it be kept with the allowance that a slow machine gets? And would it be kept with unlimited time?
 Both are answered by calling its checker again, with a higher bound or with some timeouts counted as successes.
+
+A promise is a release gate such as "writes are back within 8 s": a checker with a bound. The checker's `Kind` says what
+it measures, and the finding's `measured` is that figure. t0 is the moment at which the round's fault took effect.
 """
 
 from __future__ import annotations
@@ -24,57 +27,74 @@ Check = Callable[[Round, float | None], Finding]
 
 def bounds_a_time(promise: Promise) -> bool:
     """Return whether a promise's bound is a time. A time of 0 is not: it means that no operation may fail."""
-    judge = checker(promise.checker)
-    return bool(promise.bound) and judge.TIMING and judge.kind is not Kind.FAILURES
+    its_checker = checker(promise.checker)
+    return bool(promise.bound) and its_checker.TIMING and its_checker.kind is not Kind.FAILURES
 
 
-def when_speed_mattered(recorded: Round, kind: Kind, found: Finding) -> list[Span]:
-    """Return the spans in which a slow machine could have caused a finding; none if speed has no bearing on it."""
-    t0, end, measured_ns = recorded.hit_at, recorded.events[-1].at, int((found.measured or 0) * 1e6)
-    never_back = kind in (Kind.OUTAGE, Kind.RECOVERY) and found.measured is None
-    if never_back or kind is Kind.LEADER_CHANGES:
-        return [(t0, end)]
-    if kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.FAILURES, Kind.SERVICE):
-        bad = [(op.start, op.end) for each in recorded.clients.values() for op in each.operations if op.outcome != "ok"]
-        if recorded.rules.held_is_down and kind in (Kind.OUTAGE, Kind.RECOVERY):
-            bad += interruptions(list(recorded.clients.values()), t0)
-        return joined([(t0, t0 + measured_ns if kind is Kind.OUTAGE else t0), *bad], SHORTEST_NS)
-    if kind is Kind.TIME and found.measured is not None:  # without a figure, it never happened, or two servers led
-        return [(recorded.undone_at or t0, (recorded.reverted or t0) + measured_ns)]
-    if kind is Kind.LATENCY:  # it is measured in each client's last window
-        lasts = (client.operations[-1].start for client in recorded.clients.values() if client.operations)
-        return joined((last - LONGEST_NS, last) for last in lasts)
+def when_speed_mattered(recorded: Round, kind: Kind, finding: Finding) -> list[Span]:
+    """Return the spans (ns) in which a slow machine could have caused a finding; none if speed has no bearing on it."""
+    t0 = recorded.hit_at
+    round_end = recorded.events[-1].at
+    measured_ns = int((finding.measured or 0) * 1e6)
+    is_about_outage = kind in (Kind.OUTAGE, Kind.RECOVERY)
+    never_recovered = is_about_outage and finding.measured is None
+    if never_recovered or kind is Kind.LEADER_CHANGES:
+        return [(t0, round_end)]
+
+    if is_about_outage or kind in (Kind.FAILURES, Kind.SERVICE):
+        clients = list(recorded.clients.values())
+        bad = [(op.start, op.end) for client in clients for op in client.operations if op.outcome != "ok"]
+        if is_about_outage and recorded.rules.held_is_down:  # requests that hang without failing count too
+            bad += interruptions(clients, t0)
+        outage_end = t0 + measured_ns if kind is Kind.OUTAGE else t0
+        return joined([(t0, outage_end), *bad], gap_ns=SHORTEST_NS)
+
+    if kind is Kind.TIME and finding.measured is not None:  # without a figure, it never happened, or two servers led
+        # Such a time counts from t0 or from the fault's end, so the span allows for both.
+        earliest_start = recorded.undone_at or t0
+        latest_start = recorded.reverted or t0
+        return [(earliest_start, latest_start + measured_ns)]
+
+    if kind is Kind.LATENCY:  # it is measured in each client's last 10 s at most
+        last_starts = (client.operations[-1].start for client in recorded.clients.values() if client.operations)
+        return joined((last - LONGEST_NS, last) for last in last_starts)
     return []
 
 
-def with_allowance(recorded: Round, promise: Promise, found: Finding, check: Check, mattered: list[Span]) -> Finding:
+def with_allowance(recorded: Round, promise: Promise, finding: Finding, check: Check, mattered: list[Span]) -> Finding:
     """Return the finding with a slow machine's allowance. `mattered` comes from `when_speed_mattered`."""
-    judge, slow = checker(promise.checker), slow_stretches(recorded)
-    factor = MOST_LATE if overlap(slow, mattered) else 1
+    its_checker = checker(promise.checker)
+    slow = slow_stretches(recorded)
+    factor = MOST_LATE if overlap(slow, mattered) else 1  # twice as much, if the machine was slow when it mattered
 
     # 1. Whether service returns at all does not depend on time.
-    if judge.kind is Kind.SERVICE:
-        return found
+    if its_checker.kind is Kind.SERVICE:
+        return finding
     # 2. A leader that answers too late is replaced, so twice as many changes are allowed.
-    if judge.kind is Kind.LEADER_CHANGES:
+    if its_checker.kind is Kind.LEADER_CHANGES:
         return check(recorded, factor * (promise.bound or 0))
     # 3. A bound on a time grows by as long as the machine was slow. That cannot help if the time never ended.
-    if found.verdict == "fail" and promise.bound and bounds_a_time(promise):
+    if finding.verdict == "fail" and promise.bound and bounds_a_time(promise):
+        if finding.measured is None:
+            return finding
         slow_ms = milliseconds(overlap(untimed(recorded), mattered))
-        return found if found.measured is None else check(recorded, extended(promise.bound, slow_ms))
+        return check(recorded, extended(promise.bound, slow_ms))
     # 4. Nothing is allowed if the round has no figure, and never returned to normal service.
-    if found.measured is None and not recorded.settings.get("normal_again"):
-        return found
+    if finding.measured is None and not recorded.settings.get("normal_again"):
+        return finding
     # 5. Latency may rise twice as much. The wait for the failover has its own bound, so it is not excused here.
-    if judge.kind is Kind.LATENCY:
-        return judge.check(timeouts.excused(recorded, slow, except_outage=True), promise.bound, margin=factor)
+    if its_checker.kind is Kind.LATENCY:
+        return its_checker.check(timeouts.excused(recorded, slow, except_outage=True), promise.bound, margin=factor)
     # 6. Any other promise allows some timeouts.
     return check(timeouts.excused(recorded, slow), promise.bound)
 
 
 def only_late(recorded: Round, promise: Promise, check: Check) -> bool:
     """Return whether a broken promise would not be broken with unlimited time."""
-    judge, patient = checker(promise.checker), timeouts.all_excused(recorded)
-    if judge.kind is Kind.LATENCY:
-        return judge.check(patient, promise.bound, margin=inf).verdict != "fail"
-    return check(patient, inf if bounds_a_time(promise) else promise.bound).verdict != "fail"
+    its_checker = checker(promise.checker)
+    without_timeouts = timeouts.all_excused(recorded)
+    if its_checker.kind is Kind.LATENCY:
+        finding = its_checker.check(without_timeouts, promise.bound, margin=inf)
+    else:
+        finding = check(without_timeouts, inf if bounds_a_time(promise) else promise.bound)
+    return finding.verdict != "fail"

@@ -1,8 +1,11 @@
 """Decides which rounds are repeated, and which attempts at a round count for a promise. A failure always counts.
 
-An attempt is a planned round or one of its repeats. It has a blind spot for a promise if our own clients were late,
-or their recording is incomplete, so that a breach could have gone unseen. It is untimed if a time was late while the
-machine was slow.
+A round is one injected fault, and an *attempt* is a planned round or one of its repeats. A `Checked` holds an attempt's
+finding for each promise (release gate), and its `outline` is the round without the bulky recordings.
+
+- An attempt has a *blind spot* for a promise if our own clients were late, or their recording is incomplete, so that a
+  breach could have gone unseen. round.json marks an incomplete recording with `own_trouble`.
+- It is *untimed* if a time missed its bound while our machine was slow. round.json marks its repeat with `retimes`.
 """
 
 from __future__ import annotations
@@ -27,16 +30,20 @@ class Cause(StrEnum):
 
 
 def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = False) -> dict[int, Cause]:
-    """Return the planned rounds that need another attempt, each with the first cause that applies."""
+    """Return the planned rounds that need another attempt, each with the first cause that applies.
+
+    `strict` and `slow_machine` are the run's options. With either, an untimed round is not repeated.
+    """
+    may_repeat_untimed = not (strict or slow_machine)
     repeats = {}
     for number, attempts in _by_round(checked).items():
-        causes = {
-            Cause.UNTIMED: not (strict or slow_machine) and _is_left_untimed(attempts),
-            Cause.OWN_TROUBLE: "own_trouble" in attempts[-1].outline.settings and _has_blind_spot(attempts),
-            Cause.LATE_CLIENTS: not slow_machine and _has_blind_spot(attempts),
-        }
-        if cause := next((cause for cause, applies in causes.items() if applies), None):
-            repeats[number] = cause
+        last_is_incomplete = "own_trouble" in attempts[-1].outline.settings
+        if may_repeat_untimed and _is_left_untimed(attempts):
+            repeats[number] = Cause.UNTIMED
+        elif last_is_incomplete and _has_blind_spot(attempts):
+            repeats[number] = Cause.OWN_TROUBLE
+        elif not slow_machine and _has_blind_spot(attempts):
+            repeats[number] = Cause.LATE_CLIENTS
     return repeats
 
 
@@ -46,14 +53,20 @@ def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Ro
     If our clients could have missed a breach, another attempt counts instead. If no attempt at a round counts, the
     last one is at best not timed. A timed attempt takes the place of one that the machine left untimed.
     """
-    findings, not_counted, by_round = [], {}, _by_round(checked)
-    for each in checked:
-        recorded, finding = each.outline, each.findings[promise.id]
-        attempts, blind_spot = by_round[recorded.repeats or recorded.number], each.blind_spots.get(promise.id)
-        if blind_spot and each is attempts[-1] and all(promise.id in one.blind_spots for one in attempts):
-            untimed = Finding("not timed", finding.measured, blind_spot)
-            findings.append((recorded, untimed if finding.verdict == "pass" else finding))
-        elif why := blind_spot or _why_replaced(each, attempts, promise):
+    by_round = _by_round(checked)
+    findings = []
+    not_counted = {}
+    for attempt in checked:
+        recorded = attempt.outline
+        finding = attempt.findings[promise.id]
+        attempts = by_round[_planned_number(attempt)]
+        blind_spot = attempt.blind_spots.get(promise.id)
+        all_are_blind = all(promise.id in each.blind_spots for each in attempts)
+        if blind_spot and all_are_blind and attempt is attempts[-1]:
+            if finding.verdict == "pass":
+                finding = Finding("not timed", finding.measured, blind_spot)
+            findings.append((recorded, finding))
+        elif why := blind_spot or _why_replaced(attempt, attempts, promise):
             not_counted[str(recorded.number)] = why
         else:
             findings.append((recorded, finding))
@@ -75,8 +88,13 @@ def _by_round(checked: Sequence[Checked]) -> dict[int, list[Checked]]:
     """Group the attempts by the number of their planned round."""
     grouped: dict[int, list[Checked]] = {}
     for each in checked:
-        grouped.setdefault(each.outline.repeats or each.outline.number, []).append(each)
+        grouped.setdefault(_planned_number(each), []).append(each)
     return grouped
+
+
+def _planned_number(attempt: Checked) -> int:
+    """Return the number of the round that an attempt repeats, or else its own."""
+    return attempt.outline.repeats or attempt.outline.number
 
 
 def _has_blind_spot(attempts: Sequence[Checked]) -> bool:
@@ -86,21 +104,24 @@ def _has_blind_spot(attempts: Sequence[Checked]) -> bool:
 
 def _is_left_untimed(attempts: Sequence[Checked]) -> bool:
     """Return whether a late time still needs a timed attempt, and no promise is broken."""
-    if any(_with_verdict(each, "fail") for each in attempts):
+    if any(_promises_with_verdict(each, "fail") for each in attempts):
         return False
-    return any(
-        not _replacements(attempts, promise) for each in attempts for promise in _with_verdict(each, "not timed")
-    )
+    untimed_promises = [promise for each in attempts for promise in _promises_with_verdict(each, "not timed")]
+    return any(not _replacements(attempts, promise) for promise in untimed_promises)
 
 
 def _why_replaced(attempt: Checked, attempts: Sequence[Checked], promise: Promise) -> str:
     """Return why another attempt takes this one's place for a promise; empty if none does."""
-    finding, timed = attempt.findings[promise.id], _replacements(attempts, promise.id)
-    if finding.verdict == "not timed" and timed:
+    finding = attempt.findings[promise.id]
+    replacements = _replacements(attempts, promise.id)
+    if finding.verdict == "not timed" and replacements:
         return f"{Cause.UNTIMED}: {finding.why}"
-    if finding.verdict == "pass" and checker(promise.checker).TIMING and _with_verdict(attempt, "not timed"):
-        # Its good times come from a slow machine too, and would distort a comparison.
-        return Cause.UNTIMED.value if any(not _with_verdict(each, "not timed") for each in timed) else ""
+    # If an attempt left any promise untimed, its good times come from a slow machine too, and would distort a
+    # comparison. So they give way to an attempt that has timed every promise.
+    is_good_time = finding.verdict == "pass" and checker(promise.checker).TIMING
+    has_fully_timed_attempt = any(not _promises_with_verdict(each, "not timed") for each in replacements)
+    if is_good_time and _promises_with_verdict(attempt, "not timed") and has_fully_timed_attempt:
+        return Cause.UNTIMED.value
     return ""
 
 
@@ -112,6 +133,6 @@ def _replacements(attempts: Sequence[Checked], promise: str) -> list[Checked]:
     return [each for each in seen if each.findings[promise].verdict in ("pass", "fail")]
 
 
-def _with_verdict(attempt: Checked, verdict: str) -> list[str]:
+def _promises_with_verdict(attempt: Checked, verdict: str) -> list[str]:
     """Return the ids of the promises on which an attempt got this verdict."""
     return [promise for promise, finding in attempt.findings.items() if finding.verdict == verdict]

@@ -2,6 +2,9 @@
 
 These refusals are client errors, such as HTTP 401 and 429. They say that the test is set up wrongly, and nothing about
 the platform. REMEDIES has the advice for each reason that our clients record.
+
+A path is one client's route. Those that begin with OWN_PATH lead to the user's application. t0 is the moment at which
+the round's fault took effect.
 """
 
 from __future__ import annotations
@@ -25,32 +28,50 @@ REMEDIES = {
 }
 
 
-def refusal(recorded: Round, found: Finding, check: Callable[[Round], Finding]) -> Finding | None:
-    """Return an unknown finding in place of one that would pass without such refusals."""
-    if found.verdict not in ("fail", "unknown") or recorded.t0 is None:
+def refusal(recorded: Round, finding: Finding, check: Callable[[Round], Finding]) -> Finding | None:
+    """Return an unknown finding in place of one that would pass without such refusals; None if the finding stands.
+
+    `check` calls the finding's checker again.
+    """
+    if finding.verdict not in ("fail", "unknown") or recorded.t0 is None:
         return None
     try:
-        own = [each for path, each in recorded.clients.items() if path.startswith(OWN_PATH) and path != OWN_LOAD]
+        clients = [each for path, each in recorded.clients.items() if path.startswith(OWN_PATH) and path != OWN_LOAD]
     except (AttributeError, KeyError, TypeError, ValueError):  # the finding already names the unexpected format
         return None
-    refused = [op for each in own if not _went_down(recorded, each) for op in _refused(each, recorded.t0)]
-    if not refused or check(replace(recorded, excused=frozenset(op.id for op in refused))).verdict != "pass":
+    refused: list[Operation] = []
+    for client in clients:
+        if not _went_down(recorded, client):
+            refused += _refused(client, recorded.t0)
+    if not refused:
         return None
-    what = f"the application refused {len(refused)} requests of {refused[-1].path}{commonest_errors(refused)}"
-    return unknown(f"this round cannot judge the fault, because {what}; {REMEDIES[refused[-1].reason]}")
+
+    as_if_served = replace(recorded, excused=frozenset(op.id for op in refused))
+    if check(as_if_served).verdict != "pass":
+        return None
+    last = refused[-1]
+    cause = f"the application refused {len(refused)} requests of {last.path}{commonest_errors(refused)}"
+    return unknown(f"this round cannot judge the fault, because {cause}; {REMEDIES[last.reason]}")
 
 
 def _refused(client: Client, t0: int) -> list[Operation]:
-    """Leave out refusals that belong to the outage: an application may answer so while its database is away."""
-    recovered = outage_of(client, t0).failures.recovered_at or t0
+    """Return a client's refused requests; none if all fell into the outage.
+
+    An application may answer with such errors while its database is away, and then the fault is to blame.
+    """
+    recovered_at = outage_of(client, t0).failures.recovered_at or t0
     refused = [op for op in client.operations if op.reason in REMEDIES]
-    return refused if any(op.end <= t0 or op.start > recovered for op in refused) else []
+    some_are_outside_outage = any(op.end <= t0 or op.start > recovered_at for op in refused)
+    return refused if some_are_outside_outage else []
 
 
 def _went_down(recorded: Round, client: Client) -> bool:
     """Return whether a path worked until a store was hit, and never again. A token hardly expires just then."""
-    if not recorded.rules.refusing_is_down or not recorded.stores("under-fault"):
+    hit_a_store = recorded.rules.refusing_is_down and recorded.stores("under-fault")  # older rounds lack this rule
+    if not hit_a_store:
         return False
-    t0, operations = recorded.hit_at, client.operations
-    refused_before = any(op.reason in REMEDIES and op.end <= t0 for op in operations)
-    return not refused_before and not any(op.outcome == "ok" and op.start > t0 + recorded.unsure for op in operations)
+    t0 = recorded.hit_at
+    if any(op.reason in REMEDIES and op.end <= t0 for op in client.operations):
+        return False
+    surely_hit_at = t0 + recorded.unsure
+    return not any(op.outcome == "ok" and op.start > surely_hit_at for op in client.operations)

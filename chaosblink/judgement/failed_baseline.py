@@ -1,6 +1,7 @@
 """Keeps a fault from being blamed for failures that the platform already had before it.
 
 The baseline is the service that each client got before the fault. It has failed if a client was down or had errors.
+`one_round` passes each finding through `reconsidered`, with a function `check` that calls its checker again.
 """
 
 from __future__ import annotations
@@ -23,26 +24,29 @@ _NO_WORSE = 2
 """Failures merely go on if their share after the fault is at most this multiple of their share before it."""
 
 
-def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[Round], Finding]) -> Finding:
+def reconsidered(recorded: Round, kind: Kind, finding: Finding, check: Callable[[Round], Finding]) -> Finding:
     """Return unknown in place of a failure that a failed baseline explains. Any other failure only mentions it."""
-    if found.verdict != "fail" or kind not in _ABOUT_SERVICE or recorded.t0 is None:
-        return found
+    if finding.verdict != "fail" or kind not in _ABOUT_SERVICE or recorded.t0 is None:
+        return finding
     begun = service.fault_begun(recorded)
     try:
         troubles = {path: fact for path, client in recorded.clients.items() if (fact := _trouble(client, begun))}
     except (AttributeError, KeyError, TypeError, ValueError):  # other checkers report a file in an unexpected format
-        return found
+        return finding
     if not troubles:
-        return found
+        return finding
 
-    may_be_late = kind is not Kind.LATENCY and slow_stretches(recorded)  # the rules for late times have judged it
-    if may_be_late or not recorded.rules.failed_baseline_excuses:
-        return found.plus(FAILED_BASELINE)
+    # If our machine was slow, the rules for late times have already judged the failure, and it gets no second excuse.
+    judged_as_late = kind is not Kind.LATENCY and slow_stretches(recorded)
+    if judged_as_late or not recorded.rules.failed_baseline_excuses:  # rounds of older releases lack this rule
+        return finding.plus(FAILED_BASELINE)
     excused = frozenset(op.id for path in troubles for op in _not_from_fault(recorded.clients[path], begun))
-    if check(replace(recorded, excused=excused)).verdict != "pass":
-        return found.plus(FAILED_BASELINE)
+    as_if_served = replace(recorded, excused=excused)
+    if check(as_if_served).verdict != "pass":
+        return finding.plus(FAILED_BASELINE)
 
     def explanation(plain: bool) -> str:
+        """Word the reason, either plainly for the report or with exact times for verdicts.json."""
         clients = names([fact.worded(plain) for fact in troubles.values()])
         where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
         step = f"look for the cause in {where}, then run again"
@@ -66,6 +70,6 @@ def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:
         reasons = [op.reason for op in window if op.outcome != "ok"]
         after = [op for op in client.operations if op.end > begun]
         same_errors = [op for op in after if op.outcome != "ok" and op.reason in reasons]
-        expected_share = min(1, _NO_WORSE * len(reasons) / len(window))
-        if len(same_errors) < len(after) * expected_share:
+        tolerated_share = min(1, _NO_WORSE * len(reasons) / len(window))
+        if len(same_errors) < len(after) * tolerated_share:
             yield from same_errors

@@ -1,7 +1,8 @@
 """Predicts from the results of the conformance rules what happens if a store's leader dies.
 
 Each rule is about one `Step` of a failover. A rule `blocks` if its finding stops that step, and is vital if no server
-takes writes again without that step (docs/guides/conformance.md).
+takes writes again without that step (docs/guides/conformance.md). Rules read the servers' settings and state, and
+inject no fault. A rule may name `successors`: the servers that would take over from a leader.
 """
 
 from __future__ import annotations
@@ -34,35 +35,48 @@ def forecasts(results: Sequence[RuleResult]) -> list[Forecast]:
 
 
 def _forecast(store: str, results: list[RuleResult]) -> Forecast:
+    """Return the forecast for one store from the results of its rules."""
     leaders = dict.fromkeys(name for each in results for name in each.leaders)
     dies = f"If {' or '.join(leaders) or 'the leader of ' + store} dies"
-    unknown = f"{dies}, it is not known whether a server takes over."
-    blocking = sorted((each for each in results if each.blocks), key=lambda each: each.step or 0)
+    not_known = f"{dies}, it is not known whether a server takes over."
+
     # 1. A step before the successor's first commit fails.
+    blocking = sorted((each for each in results if each.blocks), key=lambda each: each.step or 0)
     if blocking and (blocking[0].step or 0) < Step.COMMIT:
         return Forecast(store, FAILS, f"{dies}, no server is sure to take over.")
+
+    # 2. The rules name no successor for certain.
     vital = [each for each in results if each.is_vital]
-    off = [each.rule for each in vital if each.status == OFF]
+    turned_off = [each.rule for each in vital if each.status == OFF]
     unanswered = [each for each in vital if each.status in (UNKNOWN, NOT_CHECKED) or each.has_gaps]
-    successors = tuple(one for each in results for one in each.successors)
-    if any(each.question == LOSS and each.status != PASS for each in results):
-        successors = tuple(replace(one, lossless=False) for one in successors)
-    # 2. The rules name no successor for certain. A stuck successor is one that cannot commit.
-    is_stuck = any(each.is_vital for each in blocking)
-    if is_stuck and (unanswered or not successors):
-        return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
+    successors = _successors(results)
+    cannot_commit = any(each.is_vital for each in blocking)
     if unanswered or not successors:
-        is_waived = not unanswered and bool(off)
-        return Forecast(store, UNKNOWN, unknown, (), is_waived)
+        if cannot_commit:
+            return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
+        return Forecast(store, UNKNOWN, not_known, is_waived=not unanswered and bool(turned_off))
+
+    # 3. A rule that belongs to no step has failed, and it could not check a condition.
     if doubts := _assumed([each for each in results if each.status == FAIL and not each.step]):
         why = f"That depends on whether {' and '.join(doubts)}."
-        return Forecast(store, FAILS if is_stuck else UNKNOWN, f"{unknown} {why}")
-    # 3. The successors are known.
-    answer = " ".join(_sentence(one, blocking[0].effect if blocking else "") for one in successors)
+        return Forecast(store, FAILS if cannot_commit else UNKNOWN, f"{not_known} {why}")
+
+    # 4. The successors are known.
+    obstacle = blocking[0].effect if blocking else ""
+    answer = " ".join(_sentence(successor, obstacle) for successor in successors)
     if assumed := _assumed([each for each in results if not each.blocks]):
         answer += f" This assumes that {', and that '.join(assumed)}."
-    answer += f" Turned off: {', '.join(off)}." if off else ""
-    return Forecast(store, FAILS if is_stuck else WORKS, answer, successors)
+    if turned_off:
+        answer += f" Turned off: {', '.join(turned_off)}."
+    return Forecast(store, FAILS if cannot_commit else WORKS, answer, successors)
+
+
+def _successors(results: list[RuleResult]) -> tuple[Successor, ...]:
+    """Return the successors that the rules name. None is lossless unless every rule about lost writes has passed."""
+    successors = tuple(successor for each in results for successor in each.successors)
+    if any(each.question == LOSS and each.status != PASS for each in results):
+        return tuple(replace(successor, lossless=False) for successor in successors)
+    return successors
 
 
 def _assumed(results: list[RuleResult]) -> list[str]:

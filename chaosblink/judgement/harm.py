@@ -1,8 +1,11 @@
 """Measures a failure as a time, so that a known failure can have a ceiling even if its promise counts something.
 
-The number of lost writes grows with the load, and the number of slow clients does not say how slow they are. So a
-loss is measured by how far from the fault it reaches, and slow service by its latency. `may_lose` is the setting of
-a platform file that accepts such a loss.
+A team can list a broken promise (release gate) as known, with a *ceiling*: the most that it accepts. Counts make poor
+ceilings. The number of lost writes grows with the load, and the number of slow clients does not say how slow they are.
+So a loss is measured by how far from the fault it reaches, and slow service by its latency.
+
+`may_lose` is the setting of a platform file that accepts such a loss. `Harm.may_lose` names the store for which that
+setting would cover the loss, and is empty if it would not.
 """
 
 from __future__ import annotations
@@ -25,15 +28,15 @@ SPOILT_BY_LOSS = (transfers.check, transfers.reads_in_order)
 
 def measure(recorded: Round, promise: Promise, finding: Finding) -> Harm | None:
     """Return the harm of a finding; None if there is none, or if the finding's own figure measures it."""
-    judge = checker(promise.checker)
+    its_checker = checker(promise.checker)
     if finding.verdict not in ("fail", "not timed") or recorded.t0 is None:
         return None
-    if judge in (durability.check, durability.bounded_loss):
+    if its_checker in (durability.check, durability.bounded_loss):
         return _loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
-    if judge in SPOILT_BY_LOSS:
-        return Harm(_loss(recorded, "under-fault", {}).ms)
-    if judge is service.normal_service:
-        return Harm(_latency(recorded))
+    if its_checker in SPOILT_BY_LOSS:
+        return Harm(ms=_loss(recorded, stores="under-fault", copies={}).ms)
+    if its_checker is service.normal_service:
+        return Harm(ms=_latency(recorded))
     return None
 
 
@@ -41,43 +44,53 @@ def worst(harms: Sequence[Harm | None]) -> Harm | None:
     """Combine the harms of the rounds that did not keep a promise; None if none of them has one."""
     if not any(harms):
         return None
-    every = [each or Harm() for each in harms]
-    ms, stores = max(inf if each.ms is None else each.ms for each in every), {each.may_lose for each in every}
+    by_round = [each or Harm() for each in harms]
+    worst_ms = max(inf if each.ms is None else each.ms for each in by_round)  # an unmeasured round may be the worst
+    stores = {each.may_lose for each in by_round}
     return Harm(
-        ms=None if ms == inf else ms,
-        total_loss=any(each.total_loss for each in every),
+        ms=None if worst_ms == inf else worst_ms,
+        total_loss=any(each.total_loss for each in by_round),
         may_lose=stores.pop() if len(stores) == 1 else "",
     )
 
 
 def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
-    """Return how far from the fault the writes to these stores were lost."""
+    """Return how far from the fault the writes to these stores were lost.
+
+    `stores` is a name, or `under-fault`. `copies` maps a component to the number of servers that hold its data.
+    """
     damaged = [copy for copy in durability.copies_of(recorded, recorded.stores(stores)) if copy.lost]
     if any(durability.is_total_loss(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
         return Harm(total_loss=True)
-    around = durability.bounded_loss(recorded, inf, stores, copies, "around")
-    if not damaged or around.verdict != "pass":
+    # With an infinite bound, the checker only measures. It still does not pass if the distance would mislead.
+    distance = durability.bounded_loss(recorded, inf, stores, copies, side="around")
+    if not damaged or distance.verdict != "pass":
         return Harm()
-    # After a default kill, `may_lose` accepts only what was acknowledged before it.
-    is_default = "default" in read_object(recorded.folder / EXPERIMENT, {}).get("tags", ())
-    fits = (
-        not is_default
-        or stores != "under-fault"
-        or durability.bounded_loss(recorded, inf, stores, copies, "before").verdict == "pass"
-    )
-    return Harm(around.measured, may_lose=(recorded.led if stores == "under-fault" else stores) if fits else "")
+
+    is_default_kill = "default" in read_object(recorded.folder / EXPERIMENT, {}).get("tags", ())
+    if stores != "under-fault":
+        return Harm(distance.measured, may_lose=stores)
+    # After a kill in one of the default experiments, `may_lose` accepts only what was acknowledged before it.
+    if is_default_kill and durability.bounded_loss(recorded, inf, stores, copies, side="before").verdict != "pass":
+        return Harm(distance.measured, may_lose="")
+    store_under_fault = recorded.led
+    return Harm(distance.measured, may_lose=store_under_fault)
 
 
 def _latency(recorded: Round) -> float | None:
     """Return the highest 90th percentile (ms) of the clients that stayed slow; None if errors broke the promise."""
-    if service.normal_service(recorded, 0, margin=inf).verdict != "pass":
+    ignoring_latency = service.normal_service(recorded, 0, margin=inf)
+    if ignoring_latency.verdict != "pass":
         return None
-    clients, begun = recorded.clients.values(), service.fault_begun(recorded)
-    calm = service.calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
+    clients = recorded.clients.values()
+    fault_began_at = service.fault_begun(recorded)
+    all_recovered_at = service.calm_since(clients, fault_over=max(recorded.hit_at, recorded.reverted or 0))
+    slow_clients = [client for client in clients if service.abnormal(client, fault_began_at, all_recovered_at)]
     percentiles = []
-    for client in (each for each in clients if service.abnormal(each, begun, calm)):
-        since = last_window(client.operations)[0].start
+    for client in slow_clients:
+        window_start = last_window(client.operations)[0].start
         for operations in client.by_request().values():
-            if took := sorted(op.end - op.start for op in service.latest_operations(operations, since, calm)):
-                percentiles.append(milliseconds(service.quantile(took, 0.9)))
+            latest = service.latest_operations(operations, window_start, all_recovered_at)
+            if latencies := sorted(op.end - op.start for op in latest):
+                percentiles.append(milliseconds(service.quantile(latencies, 0.9)))
     return max(percentiles, default=None)

@@ -1,7 +1,8 @@
 """Finds the experiments that a promise applies to, by the tags and the method in their files.
 
-A promise's key `applies_to` selects a kind of experiment, as in `{tags: [leader-returns], components: [vault]}`. A
-*method* is a list of steps that several experiments share.
+A promise is a release gate, and an experiment is a Chaos Toolkit file. A promise's key `applies_to` selects a *kind* of
+experiment, as in `{tags: [leader-returns], components: [vault]}`. A *method* is a list of steps that several
+experiments share.
 """
 
 from __future__ import annotations
@@ -59,8 +60,9 @@ def files_in(folder: Path) -> dict[str, Path]:
 def extension(content: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entry `chaosblink` among an experiment's `extensions`; empty if it has none."""
     entries = content.get("extensions")
-    found = [each for each in entries if isinstance(each, dict)] if isinstance(entries, list) else []
-    return next((each for each in found if each.get("name") == "chaosblink"), {})
+    if not isinstance(entries, list):
+        return {}
+    return next((each for each in entries if isinstance(each, dict) and each.get("name") == "chaosblink"), {})
 
 
 def labels_in(folder: Path) -> dict[str, Labels]:
@@ -70,14 +72,20 @@ def labels_in(folder: Path) -> dict[str, Labels]:
 
 def matching(kind: Selection, experiments: Mapping[str, Labels]) -> list[str]:
     """Return the names of the experiments of a kind. If it has no `tags` or `methods`, only its other keys filter."""
-    is_open = not {"tags", "methods"} & kind.keys()
-    return [
-        name
-        for name, (tags, method) in experiments.items()
-        if (is_open or {*tags} & {*kind.get("tags", ())} or method in kind.get("methods", ()))
-        and ("components" not in kind or {*tags[:1]} & {*kind["components"]})
-        and not {name, *tags} & {*kind.get("except", ())}
-    ]
+    return [name for name, labels in experiments.items() if _is_of_kind(name, labels, kind)]
+
+
+def _is_of_kind(name: str, labels: Labels, kind: Selection) -> bool:
+    if "tags" in kind or "methods" in kind:
+        has_a_tag = any(tag in labels.tags for tag in kind.get("tags", ()))
+        if not has_a_tag and labels.method not in kind.get("methods", ()):
+            return False
+    if "components" in kind:
+        hits_a_component = bool(labels.tags) and labels.tags[0] in kind["components"]
+        if not hits_a_component:
+            return False
+    is_excepted = any(word == name or word in labels.tags for word in kind.get("except", ()))
+    return not is_excepted
 
 
 def mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
@@ -105,8 +113,11 @@ def _text(file: Path) -> str:
 @cache
 def _labels(text: str, file: Path) -> Labels:
     """Return a file's labels. They are read even from a broken file, so that its promises count as not kept."""
-    tags, extensions = (re.findall(rf"(?m)^{key}:.*", text) for key in ("tags", "extensions"))
-    for part in (text, "\n".join([*tags[:1], *extensions[:1]]), *tags):
+    tags_lines = re.findall(r"(?m)^tags:.*", text)
+    extensions_lines = re.findall(r"(?m)^extensions:.*", text)
+    both_lines = "\n".join([*tags_lines[:1], *extensions_lines[:1]])
+    # Try the whole file, then only the two lines that hold the labels, and then each line of tags alone.
+    for part in (text, both_lines, *tags_lines):
         try:
             content = json.loads(part) if file.suffix == ".json" else yaml_files.parsed(part, file)
         except ValueError:

@@ -1,7 +1,8 @@
 """The rules for a time that missed its bound (docs/measuring.md). The first rule that applies decides.
 
 A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. A slow machine
-gets an *allowance*: the bound grows by as long as the machine was slow, up to twice its size.
+gets an *allowance*: the bound grows by as long as the machine was slow, up to twice its size. `not_timed`
+gathers the facts from a recorded round, and words the result.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
 """Judges a late time by what the machine did meanwhile: reads the round, applies `late_rules`, and says why.
 
-A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. `found` is always
-the checker's finding with the promise's own bound, and `check` calls the checker again with another round or bound.
+A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. A slow machine
+gets an *allowance*: a higher bound, or some timeouts that count as successes.
+
+A promise is a release gate: a checker with a bound. `finding` is always that checker's result with the promise's own
+bound, and `check` calls the checker again with another round or bound.
 """
 
 from __future__ import annotations
@@ -22,8 +25,10 @@ from chaosblink.judgement.late_rules import LateRule, Timing
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.clients import SPARSE_MS
 
-_AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
-"""A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
+_AS_QUICK = 1.25
+"""A machine is as quick as before the fault if work takes at most this many times as long at the round's end."""
+_ENDING_NS = 30_000_000_000
+"""The round's end means its last 30 s."""
 _WHY = {
     LateRule.WITHIN_ALLOWANCE: "{machine}",
     LateRule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
@@ -32,7 +37,10 @@ _WHY = {
     LateRule.CORES_WERE_FULL: "{machine}",
     LateRule.BEYOND_ALLOWANCE: "{machine}",
 }
-"""The other rules leave a finding as it is."""
+"""The reason that each rule adds to a finding. The other rules leave a finding as it is.
+
+`{machine}` is what the machine did, and `{again}` is the checker's reason with the allowance.
+"""
 
 
 def about_data(name: str) -> bool:
@@ -40,78 +48,91 @@ def about_data(name: str) -> bool:
     return checker(name).is_about_loss or bool(checker(name).wrong_data)
 
 
-def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
+def reconsidered(recorded: Round, promise: Promise, finding: Finding, check: Check) -> Finding:
     """Return a finding as not timed if a slow machine explains it, and otherwise as it is."""
-    timing, again = _timing(recorded, promise, found, check)
+    timing, with_allowance = _timing(recorded, promise, finding, check)
     rule, verdict = late_rules.decide(timing)
     if rule not in _WHY:
-        return found
-    what = What.NO_EXCUSE if rule is LateRule.BEYOND_ALLOWANCE else What.NOTE
-    exact, plain = (
-        _WHY[rule].format(machine=_about_machine(recorded, plain), again=again.why) for plain in (False, True)
+        return finding
+    reason = Fact(
+        What.NO_EXCUSE if rule is LateRule.BEYOND_ALLOWANCE else What.NOTE,
+        detail=_WHY[rule].format(machine=_about_machine(recorded), again=with_allowance.why),
+        plain_detail=_WHY[rule].format(machine=_about_machine(recorded, plain=True), again=with_allowance.why),
     )
-    found = found.plus(Fact(what, detail=exact, plain_detail=plain))
-    if verdict == found.verdict:
-        return found
-    return replace(found, verdict=verdict, only_late=True, too_small=rule is LateRule.MACHINE_TOO_SMALL)
+    finding = finding.plus(reason)
+    if verdict == finding.verdict:
+        return finding
+    return replace(finding, verdict=verdict, only_late=True, too_small=rule is LateRule.MACHINE_TOO_SMALL)
 
 
-def _timing(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:
+def _timing(recorded: Round, promise: Promise, finding: Finding, check: Check) -> tuple[Timing, Finding]:
     """Return the facts for the rules, and the finding with a slow machine's allowance."""
-    judge = checker(promise.checker)
-    if found.verdict not in ("fail", "unknown") or about_data(promise.checker) or recorded.lacks(T0, *judge.NEEDS):
-        return Timing(found.verdict), found
-    mattered = allowance.when_speed_mattered(recorded, judge.kind, found)
-    if not mattered or not _about_machine(recorded):
-        return Timing(found.verdict), found
-    again = allowance.with_allowance(recorded, promise, found, check, mattered)
-    time_could_help = found.verdict == "fail" and judge.kind is not Kind.LEADER_CHANGES
+    its_checker = checker(promise.checker)
+    is_excusable = finding.verdict in ("fail", "unknown") and not about_data(promise.checker)
+    if not is_excusable or recorded.lacks(T0, *its_checker.NEEDS):
+        return Timing(finding.verdict), finding
+    mattered = allowance.when_speed_mattered(recorded, its_checker.kind, finding)
+    machine_was_slow_or_full = mattered and _about_machine(recorded)
+    if not machine_was_slow_or_full:
+        return Timing(finding.verdict), finding
+
+    with_allowance = allowance.with_allowance(recorded, promise, finding, check, mattered)
+    time_could_help = finding.verdict == "fail" and its_checker.kind is not Kind.LEADER_CHANGES
     timing = Timing(
-        found.verdict,
-        with_allowance=again.verdict,
+        finding.verdict,
+        with_allowance=with_allowance.verdict,
         no_idle_cpu=starved(recorded, mattered),
         full_before=full_before(recorded),
         only_late=time_could_help and only_late(recorded, promise, check),
-        stayed_down=_never_returned(recorded, judge.kind, found) and _as_quick_as_before(recorded),
+        stayed_down=_never_returned(recorded, its_checker.kind, finding) and _as_quick_as_before(recorded),
     )
-    return timing, again
+    return timing, with_allowance
 
 
-def _never_returned(recorded: Round, kind: Kind, found: Finding) -> bool:
+def _never_returned(recorded: Round, kind: Kind, finding: Finding) -> bool:
     """Return whether a finding is about service that still mostly failed when the round gave up waiting."""
-    if not recorded.rules.staying_down_fails or recorded.settings.get("normal_again", True):
+    if not recorded.rules.staying_down_fails:  # an older release recorded the round
         return False
-    if found.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE):
+    if recorded.settings.get("normal_again", True):
         return False
-    windows = (last_window(client.operations) for client in recorded.clients.values())
-    return any(2 * sum(op.outcome != "ok" for op in window) > len(window) for window in windows)
+    measured_an_end = finding.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE)
+    if measured_an_end:  # the figures of those three kinds are counts, which do not show that service returned
+        return False
+    last_operations = (last_window(client.operations) for client in recorded.clients.values())
+    return any(2 * sum(op.outcome != "ok" for op in window) > len(window) for window in last_operations)
 
 
 def _as_quick_as_before(recorded: Round) -> bool:
-    machine, t0, end = Slowness(recorded.events), recorded.hit_at, recorded.events[-1].at
-    return 0 < machine.between(max(t0, end - _ENDING_NS), end) <= _AS_QUICK * machine.between(0, t0)
+    slowness = Slowness(recorded.events)
+    t0 = recorded.hit_at
+    end = recorded.events[-1].at
+    at_the_end = slowness.between(max(t0, end - _ENDING_NS), end)  # 0 if it was not measured
+    return 0 < at_the_end <= _AS_QUICK * slowness.between(0, t0)
 
 
-def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
+def blind_spot(recorded: Round, promise: Promise, finding: Finding) -> str:
     """Return how our clients stood still if a kept promise could have been broken meanwhile; otherwise nothing."""
-    judge = checker(promise.checker)
-    if found.verdict != "pass" or not judge.TIMING or judge.kind is Kind.COMPARISON:
+    its_checker = checker(promise.checker)
+    if finding.verdict != "pass" or not its_checker.TIMING or its_checker.kind is Kind.COMPARISON:
         return ""
-    stalled = [milliseconds(covered([each], recorded.t0 or 0, inf)) for each in stalls(recorded)]
+    stalls_after_fault_ms = [milliseconds(covered([stall], recorded.t0 or 0, inf)) for stall in stalls(recorded)]
     if promise.bound and allowance.bounds_a_time(promise):
-        return disturbance(recorded) if (found.measured or 0) + sum(stalled) > promise.bound else ""
-    return disturbance(recorded) if max(stalled, default=0) > SPARSE_MS else ""
+        could_hide_a_breach = (finding.measured or 0) + sum(stalls_after_fault_ms) > promise.bound
+    else:  # the promise counts failures, and one long stall could hide them
+        could_hide_a_breach = max(stalls_after_fault_ms, default=0) > SPARSE_MS
+    return disturbance(recorded) if could_hide_a_breach else ""
 
 
 def _about_machine(recorded: Round, plain: bool = False) -> str:
     """Say what the machine did in the round; empty if it was neither slow nor full."""
-    machine, parts = Slowness(recorded.events), []
+    slowness = Slowness(recorded.events)
+    clauses = []
     if full_before(recorded):
-        parts.append(f"{FULL} ({idle_before(recorded):.0%} idle)")
-    if slow := sum(end - start for start, end in machine.stretches(drains_ns=0)):
-        worst = max(value for _, value in machine.curve())
-        parts.append(f"the machine was slow for {slow / 1e9:.0f} s (work took up to {worst:.1f} times as long)")
-    if stalled := sum(end - start for start, end in stalls(recorded)):
-        ms = milliseconds(stalled)
-        parts.append(f"our clients stood still for {seconds(ms) if plain else f'{ms:g} ms'}")
-    return " and ".join(parts)
+        clauses.append(f"{FULL} ({idle_before(recorded):.0%} idle)")
+    if slow_ns := sum(end - start for start, end in slowness.stretches(drains_ns=0)):
+        worst = max(value for _, value in slowness.curve())
+        clauses.append(f"the machine was slow for {slow_ns / 1e9:.0f} s (work took up to {worst:.1f} times as long)")
+    if stalled_ns := sum(end - start for start, end in stalls(recorded)):
+        ms = milliseconds(stalled_ns)
+        clauses.append(f"our clients stood still for {seconds(ms) if plain else f'{ms:g} ms'}")
+    return " and ".join(clauses)

@@ -3,6 +3,9 @@
 A promise names a checker and gives it a bound. A failure may then be excused: by a maintenance that took a store out of
 our sight, by our own credentials, by a slow machine, or by trouble from before the fault. Each of these rules has its
 own module.
+
+A round is one injected fault, and `recorded.settings` is its round.json. A checker with TIMING measures a time, or
+counts operations that failed or were too slow.
 """
 
 from __future__ import annotations
@@ -51,23 +54,29 @@ class Checked:
 
 def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> Checked:
     """Judge one round by each of these promises."""
+    findings: dict[str, Finding] = {}
     blind_spots: dict[str, str] = {}
-    findings, too_light = {}, missing_load(recorded)
+    too_little_load = missing_load(recorded)
+    trouble = recorded.settings.get("own_trouble")  # one of our recorders died, or our disk was full
     for promise in promises:
         bounded = replace(promise, bound=_bound(recorded, promise))
         check = partial(judge_promise, promise=bounded, allowed=allowed)
-        if trouble := recorded.settings.get("own_trouble"):
-            failure = own_trouble.proven(recorded, trouble, checker(promise.checker), check)
-            findings[promise.id] = failure or unknown(trouble["why"])
-            blind_spots |= {} if failure else {promise.id: trouble["why"]}
-            continue
-        findings[promise.id] = check(recorded)
-        if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
-            blind_spots[promise.id] = why
-        elif too_light and _rests_on_load(promise, findings[promise.id]):
-            blind_spots[promise.id] = too_light
-    amiss = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
-    harms = {each.id: harm.measure(recorded, each, findings[each.id]) for each in amiss}
+        if not trouble:
+            finding = check(recorded)
+            blind_spot = not_timed.blind_spot(recorded, bounded, finding)
+            if not blind_spot and too_little_load and _rests_on_load(promise, finding):
+                blind_spot = too_little_load
+            if blind_spot:
+                blind_spots[promise.id] = blind_spot
+        elif failure := own_trouble.proven(recorded, trouble, checker(promise.checker), check):
+            finding = failure
+        else:
+            finding = unknown(trouble["why"])
+            blind_spots[promise.id] = trouble["why"]
+        findings[promise.id] = finding
+
+    not_kept = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
+    harms = {each.id: harm.measure(recorded, each, findings[each.id]) for each in not_kept}
     return Checked(recorded.outline(), findings, blind_spots, harms)
 
 
@@ -79,10 +88,11 @@ def missing_load(recorded: Round) -> str:
         return ""
 
 
-def _rests_on_load(promise: Promise, found: Finding) -> bool:
+def _rests_on_load(promise: Promise, finding: Finding) -> bool:
     """Return whether a finding is a good time under too little load, or the objection to that load."""
-    objects = [each.what for each in found.facts] == [What.TOO_LITTLE_LOAD]
-    return checker(promise.checker).TIMING if found.verdict == "pass" else objects
+    if finding.verdict == "pass":
+        return checker(promise.checker).TIMING
+    return [fact.what for fact in finding.facts] == [What.TOO_LITTLE_LOAD]
 
 
 def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
@@ -93,38 +103,41 @@ def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Findin
 
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
-    finding, judge = check(recorded), checker(promise.checker)
+    finding = check(recorded)
     if unseen := out_of_sight.reconsidered(recorded, promise, finding):
         return unseen
     if refused := client_errors.refusal(recorded, finding, check):
         return refused
-    if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:
+
+    its_checker = checker(promise.checker)
+    # A checker that compares experiments allows for a slow machine itself.
+    is_late = finding.verdict == "fail" and its_checker.TIMING and its_checker.kind is not Kind.COMPARISON
+    if is_late:
         finding = replace(finding, only_late=only_late(recorded, promise, check))
-        if wait := _fixed_wait(recorded, promise, finding, allowed):
-            return finding.plus(wait)
-        if not recorded.rules.slow_stretches:
-            return speed_before_fault.reconsidered(recorded, promise, finding, check)
-    if not recorded.rules.slow_stretches:
-        return finding
+        if why := _why_late_anywhere(recorded, promise, finding, allowed):
+            return finding.plus(why)
+
+    if not recorded.rules.slow_stretches:  # older releases measured the machine's speed only before the fault
+        return speed_before_fault.reconsidered(recorded, promise, finding, check) if is_late else finding
     finding = not_timed.reconsidered(recorded, promise, finding, check)
-    return failed_baseline.reconsidered(recorded, judge.kind, finding, check)
+    return failed_baseline.reconsidered(recorded, its_checker.kind, finding, check)
 
 
 def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Finding:
     """Return the finding of a promise's checker; unknown if the checker, which may be a plug-in's, misbehaves."""
     try:
-        found = checker(promise.checker).check(recorded, bound, **promise.arguments)
+        finding = checker(promise.checker).check(recorded, bound, **promise.arguments)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         # One file in an unexpected format must not stop the judgement of the others.
         return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
     except SystemExit:  # a plug-in must not choose our exit code
-        found = None
-    if not isinstance(found, Finding) or found.verdict not in WORST_FIRST:
+        finding = None
+    if not isinstance(finding, Finding) or finding.verdict not in WORST_FIRST:
         return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
-    if found.measured is None or (isinstance(found.measured, SupportsFloat) and isfinite(found.measured)):
-        return found
-    why = f"the checker {promise.checker} returned {found.measured!r} instead of a finite number"
-    return replace(found, measured=None).plus(why) if found.verdict == "fail" else unknown(why)
+    if finding.measured is None or (isinstance(finding.measured, SupportsFloat) and isfinite(finding.measured)):
+        return finding
+    why = f"the checker {promise.checker} returned {finding.measured!r} instead of a finite number"
+    return replace(finding, measured=None).plus(why) if finding.verdict == "fail" else unknown(why)
 
 
 def _bound(recorded: Round, promise: Promise) -> float | None:
@@ -132,18 +145,25 @@ def _bound(recorded: Round, promise: Promise) -> float | None:
     return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
 
 
-def _fixed_wait(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Fact | str:
+def _why_late_anywhere(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Fact | str:
     """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
-    configured, bound = configured_ms(recorded), promise.bound
+    # 1. The servers' live settings allow a longer outage than they may.
+    configured = configured_ms(recorded)
     if (configured or 0) > allowed.get(recorded.component, inf):
         return Fact(What.SETTINGS_ALLOW, ms=configured)
+    bound = promise.bound
     if not bound or late.measured is None or checker(promise.checker).kind is not Kind.OUTAGE:
         return ""
-    if bound <= (detects := recorded.settings.get("detects_in_ms", 0)):
-        return Fact(What.FIXED_WAIT, ms=detects, detail="failure detector")
-    for wait in recorded.settings.get("waits", ()) if recorded.undone_at else ():  # waits after a leader is lost
-        if bound <= wait["least_ms"] <= late.measured:
-            return Fact(What.FIXED_WAIT, ms=wait["least_ms"], detail="failover")
+    # 2. The failure detector alone takes as long as the bound.
+    detection_ms = recorded.settings.get("detects_in_ms", 0)
+    if bound <= detection_ms:
+        return Fact(What.FIXED_WAIT, ms=detection_ms, detail="failure detector")
+    # 3. So does a timeout that every failover sits out. That counts only if we held the fault until service was back.
+    failover_timeouts = recorded.settings.get("waits", ()) if recorded.undone_at else ()
+    for timeout in failover_timeouts:
+        if bound <= timeout["least_ms"] <= late.measured:
+            return Fact(What.FIXED_WAIT, ms=timeout["least_ms"], detail="failover")
+    # 4. There was no failover, and the fault itself lasted as long as the bound.
     if bound <= unreplaced_ms(recorded) <= late.measured:
         return "no other server led before the experiment ended the fault"
     return ""

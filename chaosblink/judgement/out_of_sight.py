@@ -1,7 +1,9 @@
 """Makes a promise unknown if a maintenance has taken its evidence out of our sight. What we did see still counts.
 
 The user's maintenance may move a store to servers that we do not know, or lock our clients out of it. round.json lists
-those stores under `unseen`.
+those stores under `unseen`, each with a reason (`why`). The entry also has `errors` if our clients were locked out.
+
+A promise is a release gate: a checker with a bound. The maintenance is the user's own command, such as an upgrade.
 """
 
 from __future__ import annotations
@@ -20,36 +22,55 @@ _NEED_CLIENTS = ("normal_service", "recording", "total_outage")
 """The checkers about the whole platform: those that need every server, and those that need every client."""
 
 
-def reconsidered(recorded: Round, promise: Promise, found: Finding) -> Finding | None:
+def reconsidered(recorded: Round, promise: Promise, finding: Finding) -> Finding | None:
     """Return the finding that replaces this one; None if it stands."""
-    if not (unseen := recorded.settings.get("unseen")) or promise.checker == "not_run":
+    unseen = recorded.settings.get("unseen")
+    if not unseen or promise.checker == "not_run":
         return None
-    judge, broken = checker(promise.checker), found.verdict == "fail"
-    locked_out = {name: each["why"] for name, each in unseen.items() if "errors" in each}
+    its_checker = checker(promise.checker)
+    is_broken = finding.verdict == "fail"
+    locked_out = {component: entry["why"] for component, entry in unseen.items() if "errors" in entry}
+
+    # 1. The promise needs every server. A failure stands, unless it is only a late time.
     if promise.checker in _NEED_SERVERS:
-        waited_for_us = judge.TIMING and found.measured is not None
-        return None if broken and not waited_for_us else unknown("; ".join(each["why"] for each in unseen.values()))
+        is_only_late = its_checker.TIMING and finding.measured is not None
+        if is_broken and not is_only_late:
+            return None
+        return unknown("; ".join(entry["why"] for entry in unseen.values()))
+
+    # 2. The promise needs every client. A late time stands, and so does a failure that the other clients show too.
     if promise.checker in _NEED_CLIENTS and locked_out:
-        if broken and (judge.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
+        if is_broken and (its_checker.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
             return None
         return unknown("; ".join(locked_out.values()))
-    if broken or promise.component not in unseen:
+
+    # 3. The promise is about one component. A failure stands.
+    if is_broken or promise.component not in unseen:
         return None
     why = unseen[promise.component]["why"]
-    if judge.kind is Kind.LOSS and promise.component not in locked_out:
-        found = judge.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
-        return found.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if found.verdict == "pass" else why)
-    return unknown(why) if promise.component in locked_out or judge.needs_servers else None
+    if promise.component in locked_out:
+        return unknown(why)
+    if its_checker.kind is Kind.LOSS:
+        # Our clients still reach the data, so look for lost writes without demanding a read of every server.
+        finding = its_checker.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
+        return finding.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if finding.verdict == "pass" else why)
+    return unknown(why) if its_checker.needs_servers else None
 
 
 def _judged_without(recorded: Round, components: list[str], promise: Promise) -> Finding:
     """Judge a promise without the clients of these components."""
 
     def stays(path: str) -> bool:
-        return store_of(path).partition("-")[0] not in components
+        component = store_of(path).partition("-")[0]  # the stores of a sharded component are `<component>-<number>`
+        return component not in components
 
-    if not (paths := {path: facts for path, facts in recorded.settings.get("paths", {}).items() if stays(path)}):
+    paths = {path: facts for path, facts in recorded.settings.get("paths", {}).items() if stays(path)}
+    if not paths:
         return unknown("no other client is left")
-    probes, stock = ([op for op in each if stays(op.path)] for each in (recorded.operations, recorded.applications))
-    rest = replace(recorded, settings=recorded.settings | {"paths": paths}, operations=probes, applications=stock)
+    rest = replace(
+        recorded,
+        settings=recorded.settings | {"paths": paths},
+        operations=[op for op in recorded.operations if stays(op.path)],
+        applications=[op for op in recorded.applications if stays(op.path)],
+    )
     return checker(promise.checker).check(rest, promise.bound, **promise.arguments)

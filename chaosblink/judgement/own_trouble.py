@@ -1,7 +1,8 @@
 """Judges a round whose recording our own trouble has spoilt. It keeps no promise, and breaks one only with proof.
 
 Own trouble means that one of our recording processes died, or that our disk was full. Some files then lack their last
-lines.
+lines. `Trouble` says `since` when (ns), and which files are `damaged`. A promise is a release gate, which a `Checker`
+judges from the files that it NEEDS.
 """
 
 from __future__ import annotations
@@ -18,27 +19,29 @@ _UNFLUSHED_NS = 1_500_000_000
 """A recorder that dies takes up to 1.5 s of its latest lines with it."""
 
 
-def proven(recorded: Round, trouble: Trouble, judge: Checker, check: Callable[[Round], Finding]) -> Finding | None:
-    """Return the failure that the intact evidence proves; None if there is none."""
-    if _has_its_evidence(judge, trouble):
-        found = check(recorded)
-    elif judge.wrong_data == "two leaders":
-        found = check(_before(recorded, trouble))
-    elif judge.kind is Kind.OUTAGE:
-        found = check(_before(recorded, trouble))
-        if found.measured is None:  # service may have returned unseen
+def proven(recorded: Round, trouble: Trouble, checker: Checker, check: Callable[[Round], Finding]) -> Finding | None:
+    """Return the failure that the intact evidence proves; None if there is none. `check` applies the checker."""
+    if _has_its_evidence(checker, trouble):
+        finding = check(recorded)
+    elif checker.wrong_data == "two leaders":  # what was seen before the trouble is proof enough
+        finding = check(_before(recorded, trouble))
+    elif checker.kind is Kind.OUTAGE:
+        finding = check(_before(recorded, trouble))
+        if finding.measured is None:  # service may have returned unseen
             return None
     else:
         return None
-    return found if found.verdict == "fail" else None
+    return finding if finding.verdict == "fail" else None
 
 
-def _has_its_evidence(judge: Checker, trouble: Trouble) -> bool:
-    """Return whether missing lines cannot make a checker fail. They hide acknowledged writes, but invent none."""
-    if judge.is_about_loss:
+def _has_its_evidence(checker: Checker, trouble: Trouble) -> bool:
+    """Return whether missing lines cannot make a checker fail."""
+    if checker.is_about_loss:  # missing lines hide acknowledged writes, but invent none
         return True
-    about_service = judge.TIMING or (HISTORY in judge.NEEDS and not judge.wrong_data)
-    return not about_service and not {*judge.NEEDS} & {*trouble["damaged"]}
+    is_about_service = checker.TIMING or (HISTORY in checker.NEEDS and not checker.wrong_data)
+    if is_about_service:  # missing operations look like an outage
+        return False
+    return set(checker.NEEDS).isdisjoint(trouble["damaged"])
 
 
 def _before(recorded: Round, trouble: Trouble) -> Round:

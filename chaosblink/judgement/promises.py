@@ -7,6 +7,9 @@ three places:
 - The engine's own files hold templates that suit every platform (`of_engine`).
 - A platform's file holds its promises of today (`load`).
 - A run keeps a copy of those that it was first judged by (`keep`, `of_run`).
+
+A *run* is the folder of one test run. `report --promises FILE` *asks* for other promises, which then judge the run in
+place of its *own*. A run's *target* is where the platform ran: `local`, a Kubernetes cluster, or other hosts.
 """
 
 from __future__ import annotations
@@ -98,18 +101,22 @@ class Promise:
     on_hosts: float | None = None
     """The bound on containers, machines and processes, None where it is the same."""
     needs_set: int | None = None
-    """The set of servers that it is about. A round that hits another set can break it, but not keep it."""
+    """The set (shard) that it is about. A fault in another set can break it, but not keep it."""
     bound_key: str | None = field(default=None, compare=False)
     """The key of a platform file that sets the bound."""
 
     def on(self, target: str) -> Promise:
         """Return the promise with the bound of a run's target, which also appears in its sentence."""
-        of_place = None if target == "local" else self.on_hosts
+        bound = self.bound
+        case_name = self.case_name
         if is_cluster(target):
-            of_place = self.in_cluster
-        bound = self.bound if of_place is None else of_place
-        name = (self.case_name_in_cluster if is_cluster(target) else None) or self.case_name
-        return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", _as_time(bound)), case_name=name)
+            if self.in_cluster is not None:
+                bound = self.in_cluster
+            case_name = self.case_name_in_cluster or case_name
+        elif target != "local" and self.on_hosts is not None:
+            bound = self.on_hosts
+        sentence = self.sentence.replace("{bound}", _as_time(bound))
+        return replace(self, bound=bound, sentence=sentence, case_name=case_name)
 
 
 def _as_time(ms: float | None) -> str:
@@ -126,11 +133,18 @@ def _engines_files() -> list[dict[str, Any]]:
 
 
 def of_engine() -> list[dict[str, Any]]:
-    """Return the entries that hold for every platform, with the words and bounds that a description fills in."""
-    found: dict[str, dict[str, Any]] = {}
-    for entry in (entry for file in _engines_files() for entry in file.get("promises", ())):
-        found[entry.get("name", entry["id"])] = _merged(found[entry["like"]] if "like" in entry else {}, entry)
-    return list(found.values())
+    """Return the entries that hold for every platform. They may have placeholders that a platform file fills in."""
+    by_name: dict[str, dict[str, Any]] = {}
+    for file in _engines_files():
+        for entry in file.get("promises", ()):
+            model = by_name[entry["like"]] if "like" in entry else {}
+            by_name[_name_of(entry)] = _merged(model, entry)
+    return list(by_name.values())
+
+
+def _name_of(entry: Mapping[str, Any]) -> str:
+    """Return the name by which `like` refers to one of the engine's entries."""
+    return entry.get("name", entry["id"])
 
 
 def _merged(model: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
@@ -142,9 +156,9 @@ def _merged(model: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, A
 
 def for_own_experiments() -> list[Promise]:
     """Return the extra promises for an experiment that no promise names."""
-    found = [entry for entry in of_engine() if entry["id"] == "own-steady-state"]
-    found += [entry for file in _engines_files() for entry in file.get("for_own_experiments", ())]
-    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in found]
+    written = [entry for entry in of_engine() if entry["id"] == "own-steady-state"]
+    written += [entry for file in _engines_files() for entry in file.get("for_own_experiments", ())]
+    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in written]
 
 
 def load(path: Path | None = None) -> list[Promise]:
@@ -161,26 +175,34 @@ def read(path: Path) -> list[Promise]:
 
     A run's copy only names experiments, so it is read without their files.
     """
-    return _promises(entries(path), path, None)
+    return _promises(entries(path), path, known=None)
 
 
 def _promises(written: list[dict[str, Any]], path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
-    """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
-    by_kind = any("applies_to" in entry for entry in written)
-    labels = kinds.labels_in(EXPERIMENTS) if known is None and by_kind else known or {}
+    """Return the promises of a file, with each `applies_to` replaced by the names of experiments.
+
+    `known` has the tags and method of each experiment that exists. With None, an entry may name any experiment.
+    """
+    labels = known or {}
+    if known is None and any("applies_to" in entry for entry in written):
+        labels = kinds.labels_in(EXPERIMENTS)
+
     for_every_experiment = []
     for entry in written:
-        selection, named = entry.pop("applies_to", None), entry.get("experiments", [])
+        selection = entry.pop("applies_to", None)
+        named = entry.get("experiments", [])
         missing = [name for name in named if known is not None and name not in known]
-        wrong = [f"there is no experiment {name}{did_you_mean(name, list(labels))}" for name in missing]
+        mistakes = [f"there is no experiment {name}{did_you_mean(name, list(labels))}" for name in missing]
         if selection == kinds.EVERY:
             for_every_experiment.append(entry)
         elif selection:
-            wrong += kinds.mistakes(selection, labels)
+            mistakes += kinds.mistakes(selection, labels)
             named = [*named, *(name for name in kinds.matching(selection, labels) if name not in named)]
-        if wrong:
-            raise PromiseError(f"{path}: {entry['id']}: {wrong[0]}")
+        if mistakes:
+            raise PromiseError(f"{path}: {entry['id']}: {mistakes[0]}")
         entry["experiments"] = named
+
+    # `every` means each experiment that another promise names or selects, so it is resolved last.
     promised = sorted({name for entry in written for name in entry["experiments"]})
     for entry in for_every_experiment:
         entry["experiments"] = list(promised)
@@ -201,26 +223,37 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
     """Return a file's entries with their inherited keys; PromiseError for the first one that is invalid."""
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
-    found: dict[str, dict[str, Any]] = {}
-    models = {entry.get("name", entry["id"]): _for_a_file(entry) for entry in of_engine()}
+    is_copy_in_a_run = path.name == PROMISES
+    valid: dict[str, dict[str, Any]] = {}
+    models = {_name_of(entry): _for_a_file(entry) for entry in of_engine()}  # the entries that `like` may name
     for number, entry in enumerate(content["promises"], 1):
         name = f"promise {number}"
-        if isinstance(entry, dict):
+        if isinstance(entry, dict):  # the schema rejects anything else
             name = str(entry.get("id") or name)
             if _is_off(entry):
                 continue
-            like = str(entry.get("like", "" if "checker" in entry else name))
-            if "like" in entry and like not in models:
-                unknown = f"neither the engine nor an entry above has {like}{did_you_mean(like, models)}"
-                raise PromiseError(f"{path}: {name}: like: {unknown}")
-            models[name] = _merged(models.get(like, {}), entry)
-            entry = _defaults(models[name], content.get("sources")) | models[name]
-            if path.name == PROMISES:
+            inheriting = _merged(_model_for(entry, name, models, path), entry)
+            models[name] = inheriting
+            entry = _defaults(inheriting, content.get("sources")) | inheriting
+            if is_copy_in_a_run:
                 _check_installed(entry, path.parent)
-        if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
-            raise PromiseError(f"{path}: {name}: {wrong}")
-        found[name] = entry
-    return list(found.values())
+        if name in valid:
+            raise PromiseError(f"{path}: {name}: it is listed more than once")
+        if problem := next(_problems(entry), ""):
+            raise PromiseError(f"{path}: {name}: {problem}")
+        valid[name] = entry
+    return list(valid.values())
+
+
+def _model_for(entry: dict[str, Any], name: str, models: dict[str, dict[str, Any]], path: Path) -> dict[str, Any]:
+    """Return the entry that this one inherits from: the one that `like` names or, lacking a checker, its namesake."""
+    if "like" not in entry:
+        return {} if "checker" in entry else models.get(name, {})
+    like = str(entry["like"])
+    if like not in models:
+        unknown = f"neither the engine nor an entry above has {like}{did_you_mean(like, models)}"
+        raise PromiseError(f"{path}: {name}: like: {unknown}")
+    return models[like]
 
 
 def _check_installed(entry: dict[str, Any], run: Path) -> None:
@@ -236,6 +269,7 @@ def _check_installed(entry: dict[str, Any], run: Path) -> None:
 
 def _for_a_file(entry: dict[str, Any]) -> dict[str, Any]:
     """Return an engine's entry without the keys that depend on a platform file or on the fault."""
+    # A platform file fills in the placeholders with `$`, and the round's fault fills in `{component}`.
     fixed = {key: value for key, value in entry.items() if "$" not in str(value) and value != "{component}"}
     return {key: value for key, value in fixed.items() if key not in ("name", "needs", "for_each")}
 
@@ -247,13 +281,16 @@ def _is_off(entry: dict[str, Any]) -> bool:
 
 
 def _defaults(entry: dict[str, Any], sources: Any) -> dict[str, Any]:
-    """Return the component under fault, and the file's source for the component that the entry is about."""
-    kind = entry.get("applies_to")
-    hit = kind.get("components") if isinstance(kind, dict) else None
-    found = {"component": hit[0] if isinstance(hit, list) and len(hit) == 1 else "{component}"}
-    if isinstance(sources, dict) and (about := str((found | entry)["component"])) in sources:
-        found["source"] = sources[about]
-    return found
+    """Return defaults for an entry's `component` and `source`. `sources` is the file's source for each component."""
+    selection = entry.get("applies_to")
+    selected = selection.get("components") if isinstance(selection, dict) else None
+    defaults = {"component": "{component}"}  # the verdict replaces this with the component under fault
+    if isinstance(selected, list) and len(selected) == 1:
+        defaults["component"] = selected[0]
+    component = str(entry.get("component", defaults["component"]))
+    if isinstance(sources, dict) and component in sources:
+        defaults["source"] = sources[component]
+    return defaults
 
 
 def _problems(entry: Any) -> Iterator[str]:
@@ -261,19 +298,26 @@ def _problems(entry: Any) -> Iterator[str]:
     yield from problems(entry, ENTRY)
     if not {"applies_to", "experiments"} & {*entry}:
         yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"
-    name, bound, arguments = entry["checker"], entry["bound"], entry.get("arguments", {})
+    name = entry["checker"]
+    bound = entry["bound"]
+    arguments = entry.get("arguments", {})
     try:
         signature = inspect.signature(checker(name).judge)
-        signature.bind(None, bound, **arguments)
-        for path in arguments.get("paths", []):
+        signature.bind(None, bound, **arguments)  # raises TypeError if they do not fit; None stands for the round
+        for path in arguments.get("paths", []):  # a client's route, which may hold only these placeholders
             path.format(store="", component="", set="")
     except (UnknownChecker, TypeError) as error:
         yield f"checker {name}: {error}"
     except (AttributeError, LookupError, ValueError) as error:
         yield f"arguments.paths: {error}; a path may hold {{store}}, {{component}} and {{set}}"
     else:
-        if bound is None and "None" not in str(signature.parameters["bound"].annotation):
+        if bound is None and not _bound_is_optional(signature):
             yield f"bound: the checker {name} needs one"
+
+
+def _bound_is_optional(signature: inspect.Signature) -> bool:
+    """Return whether a checker's type annotation lets its bound be None."""
+    return "None" in str(signature.parameters["bound"].annotation)
 
 
 def keep(run: Path) -> None:
@@ -306,8 +350,10 @@ def ask(run: Path, file: Path | None) -> None:
 def of_run(run: Path) -> list[Promise]:
     """Return the promises by which a run is judged: those asked for, its own, or today's before it was judged."""
     file = stored_promises.asked_file(run) or stored_promises.own_file(run)
-    if found := (file and _stored(file)) or load():
-        return found
+    if file and (stored := _stored(file)):
+        return stored
+    if today := load():
+        return today
     raise PromiseError(f"{run} has no {PROMISES}, and no installed platform has promises: name a file with --promises")
 
 
@@ -318,7 +364,8 @@ def replaced(run: Path) -> list[Promise]:
 
 
 def _stored(file: Path) -> list[Promise]:
-    return _promises([*map(stored_promises.upgraded, entries(file))], file, None)
+    """Return the promises in a run's file, which an older release may have written."""
+    return _promises([stored_promises.upgraded(entry) for entry in entries(file)], file, known=None)
 
 
 def judged_by(run: Path, target: str) -> str:

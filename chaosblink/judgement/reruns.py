@@ -1,4 +1,8 @@
-"""Decides which failed experiments `run --confirm` runs a second time, and which failures are final at once."""
+"""Decides which failed experiments `run --confirm` runs a second time, and which failures are final at once.
+
+A verdict is the result of one promise (a release gate) in one experiment, and a checker is the function that judges the
+promise. A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,8 @@ def to_repeat(
     promised = promises.of_run(run)
     checkers = {promise.id: promise.checker for promise in promised}
     verdicts = [each for each in read_verdicts(run) if each.key not in known]
-    has_late_time = any(each.verdict in (FAIL, NOT_TIMED) and _timing(checkers.get(each.promise)) for each in verdicts)
+    missed = [each for each in verdicts if each.verdict in (FAIL, NOT_TIMED)]
+    has_late_time = any(_measures_time(checkers.get(each.promise)) for each in missed)
     if has_late_time and (compared or is_strict(run)):
         return ()
     failures = [each for each in verdicts if each.verdict in (FAIL, UNKNOWN) and each.component != TESTS]
@@ -39,13 +44,18 @@ def to_repeat(
         failures = [each for each in failures if not is_late(each.verdict, each.measured, checkers.get(each.promise))]
     if not all(_may_be_repeated(each, checkers.get(each.promise)) for each in failures):
         return ()
+
+    # A promise that compares a switchover with a crash names the other experiment in its argument `crash`.
     compared_with = {promise.id: promise.arguments.get("crash") for promise in promised}
-    experiments = [name for each in failures for name in (each.experiment, compared_with.get(each.promise)) if name]
-    return tuple(dict.fromkeys(experiments))
+    experiments = []
+    for failure in failures:
+        experiments += [failure.experiment, compared_with.get(failure.promise)]
+    return tuple(dict.fromkeys(name for name in experiments if name))
 
 
 def _may_be_repeated(failure: Verdict, checked_by: str | None) -> bool:
-    if failure.promise == unbegun.EVERY_ROUND:
+    """Return whether a second run may overturn this verdict. `checked_by` is the name of its checker."""
+    if failure.promise == unbegun.EVERY_ROUND:  # the platform was not ready for some of the planned faults
         return True
     if checked_by is None:  # it is about a conformance test, or about the run itself
         return False
@@ -53,17 +63,21 @@ def _may_be_repeated(failure: Verdict, checked_by: str | None) -> bool:
 
 
 def _is_final(name: str) -> bool:
-    """Return whether a checker's failure is final. A second run would find a broken rule broken before its fault."""
+    """Return whether a checker's failure is final.
+
+    Lost or wrong data is. So is a conformance rule that the fault has broken: in a second run, it would already be
+    broken before the fault, and would not count.
+    """
     return about_data(name) or name == readiness.CHECKER
 
 
-def _timing(name: str | None) -> bool:
+def _measures_time(name: str | None) -> bool:
     return name is not None and checker(name).TIMING
 
 
 def is_late(verdict: str, measured: Measured, checked_by: str | None) -> bool:
     """Return whether a verdict failed only on time. Every round must have a figure, which shows that it recovered."""
-    return verdict == "fail" and measured.is_complete and _timing(checked_by) and measured.only_late
+    return verdict == "fail" and measured.is_complete and _measures_time(checked_by) and measured.only_late
 
 
 def second(first: Path) -> Path:

@@ -2,6 +2,9 @@
 
 Such a round has no samples of the machine during its fault. The bound grows by the factor by which the machine was
 slow, plus the time for which our own clients stood still. A time within that bound is not timed, rather than broken.
+
+Only older releases recorded such rounds. `late` is a failed finding about a time, and `check` calls its checker again
+with another round and bound. t0 is the moment at which the fault took effect.
 """
 
 from __future__ import annotations
@@ -26,51 +29,58 @@ MOST = 3.0
 
 def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check) -> Finding:
     """Return a late finding as not timed if the machine explains it, and otherwise as a failure."""
-    (factor, why), bound = allowance(recorded), promise.bound
+    factor, machine_load = allowance(recorded)
+    bound = promise.bound
     if bound is None or late.measured is None:  # without a figure, service never returned
         return late
-    # A bound of 0 counts failed operations, so we extend each operation's time limit instead.
     stalled = stalled_ms(recorded, late.measured if bound else inf)
-    reasons = " and ".join(filter(None, (why, f"our clients stood still for {stalled:g} ms" if stalled else "")))
+    stall = f"our clients stood still for {stalled:g} ms" if stalled else ""
+    reasons = " and ".join(reason for reason in (machine_load, stall) if reason)
     if not reasons:
         return late
-    most = bound * factor + stalled if bound else 0
-    if check(recorded if bound else without_slow(recorded, factor), most).verdict != "pass":
+
+    if bound:
+        extended_bound = bound * factor + stalled
+        with_allowance = check(recorded, extended_bound)
+        explained = f"up to {extended_bound:.0f} {promise.unit}"
+    else:  # a bound of 0 counts failed operations, so we extend each operation's time limit instead
+        with_allowance = check(without_slow(recorded, factor), 0)
+        explained = "one moment of missed deadlines"
+    if with_allowance.verdict != "pass":
         return late.plus(Fact(What.NO_EXCUSE, detail=reasons))
-    explained = f"up to {most:.0f} {promise.unit}" if bound else "one moment of missed deadlines"
-    return Finding("not timed", late.measured, late.why, facts=late.facts).plus(
-        f"{reasons}, which explains {explained}"
-    )
+    not_timed = Finding("not timed", late.measured, late.why, facts=late.facts)
+    return not_timed.plus(f"{reasons}, which explains {explained}")
 
 
 def allowance(recorded: Round) -> tuple[float, str]:
     """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
-    found = machine.measured(recorded)
-    return (_stretch(found), str(found)) if found else (1.0, "")
+    load = machine.measured(recorded)
+    return (_factor(load), str(load)) if load else (1.0, "")
 
 
-def without_slow(recorded: Round, stretch: float) -> Round:
+def without_slow(recorded: Round, factor: float) -> Round:
     """Return the round with the operations excused that timed out during one brief slowdown of the machine."""
     stalled = stalls(recorded)
-    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, stretch, stalled)]
+    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, factor, stalled)]
     return replace(recorded, excused=frozenset(excused))
 
 
-def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operation]:
+def _slowed(client: Client, factor: float, stalled: list[Span]) -> list[Operation]:
     """Return the late operations of a client that the machine explains.
 
-    None is excused if together they took longer than the limit times `stretch`, not counting stalls. Otherwise an
+    None is excused if together they took longer than the limit times `factor`, not counting stalls. Otherwise an
     operation is excused if it overlaps a slow but answered operation, or if stalls took half of its limit. Without
     either sign of a slow machine, the server is to blame.
     """
-    limit = client.limit_ms * 1e6
+    limit_ns = client.limit_ms * 1e6
     late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
-    spans = joined((op.start, op.end) for op in late)
-    if not late or sum(end - start - covered(stalled, start, end) for start, end in spans) > limit * stretch:
+    late_spans = joined((op.start, op.end) for op in late)
+    late_ns = sum(end - start - covered(stalled, start, end) for start, end in late_spans)
+    if not late or late_ns > limit_ns * factor:
         return []
     answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
-    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
-    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]
+    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit_ns / factor)
+    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit_ns / 2]
 
 
 def stalled_ms(recorded: Round, outage_ms: float) -> float:
@@ -79,6 +89,8 @@ def stalled_ms(recorded: Round, outage_ms: float) -> float:
     return milliseconds(covered(stalls(recorded), t0, t0 + outage_ms * 1e6))
 
 
-def _stretch(found: machine.Machine) -> float:
+def _factor(load: machine.Machine) -> float:
     """Return the factor by which the machine extends promised times, 1 to MOST."""
-    return min(MOST, max(1.0, found.pace or 1.0) / max(1 - found.others, 1 / MOST))
+    times_slower_than_reference = max(1.0, load.pace or 1.0)
+    cpu_left_by_other_programs = max(1 - load.others, 1 / MOST)
+    return min(MOST, times_slower_than_reference / cpu_left_by_other_programs)

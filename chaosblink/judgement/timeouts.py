@@ -1,7 +1,8 @@
 """Finds the bad operations that a slow machine explains, and returns the round as if they had succeeded.
 
-A *timeout* is a bad operation that took long. A *prompt error* is excused only beside a timeout, because servers then
-time out on each other too, and refuse their clients.
+An operation is bad if it fails or exceeds its client's time limit. A *timeout* is a bad operation that took long, and
+any other is a *prompt error*. That is excused only close to a timeout, because servers then time out on each other too,
+and refuse their clients. t0 is the moment at which the round's fault took effect.
 
 A checker then judges that round again. If it passes, the machine explains the broken promise.
 """
@@ -25,23 +26,31 @@ TIMEOUTS_NS = 10_000_000_000
 
 
 def excused(recorded: Round, slow: list[Span], most_ns: float = TIMEOUTS_NS, except_outage: bool = False) -> Round:
-    """Excuse the timeouts while the machine was `slow` or our clients stood still, up to `most_ns` for each client."""
-    stalled, timeouts, prompt = stalls(recorded), list[Operation](), list[Operation]()
+    """Excuse the timeouts while the machine was `slow` or our clients stood still, up to `most_ns` for each client.
+
+    With `except_outage`, operations between t0 and the client's recovery stay bad.
+    """
+    stalled = stalls(recorded)
+    timeouts: list[Operation] = []
+    prompt_errors: list[Operation] = []
     for client in recorded.clients.values():
         half_limit_ns = client.limit_ms * 1e6 / 2
-        bad = [
-            op
-            for op in client.operations
-            if op.outcome != "ok"
-            if covered(slow, op.start, op.end + 1) or covered(stalled, op.start, op.end) >= half_limit_ns
-        ]
-        if except_outage and (back := outage_of(client, recorded.hit_at).failures.recovered_at):
-            bad = [op for op in bad if op.end < recorded.hit_at or op.start > back]
-        if sum(end - start for start, end in joined((op.start, op.end) for op in bad)) <= most_ns:
+        bad = [op for op in client.operations if op.outcome != "ok"]
+        explained = [op for op in bad if _touches(slow, op) or covered(stalled, op.start, op.end) >= half_limit_ns]
+        if except_outage and (recovered_at := outage_of(client, recorded.hit_at).failures.recovered_at):
+            explained = [op for op in explained if op.end < recorded.hit_at or op.start > recovered_at]
+        total_ns = sum(end - start for start, end in joined((op.start, op.end) for op in explained))
+        if total_ns <= most_ns:
             prompt_ns = min(PROMPT_MS * 1e6, half_limit_ns)
-            timeouts += [op for op in bad if op.end - op.start >= prompt_ns]
-            prompt += [op for op in bad if op.end - op.start < prompt_ns]
-    return replace(recorded, excused=frozenset(op.id for op in (*timeouts, *_beside(recorded, timeouts, prompt))))
+            timeouts += [op for op in explained if op.end - op.start >= prompt_ns]
+            prompt_errors += [op for op in explained if op.end - op.start < prompt_ns]
+    side_effects = _close_to_timeouts(recorded, timeouts, prompt_errors)
+    return replace(recorded, excused=frozenset(op.id for op in (*timeouts, *side_effects)))
+
+
+def _touches(spans: list[Span], op: Operation) -> bool:
+    """Return whether an operation overlaps any of the spans, even if it took no time."""
+    return covered(spans, op.start, op.end + 1) > 0
 
 
 def all_excused(recorded: Round) -> Round:
@@ -49,20 +58,27 @@ def all_excused(recorded: Round) -> Round:
     return excused(recorded, [(0, sys.maxsize)], most_ns=inf)
 
 
-def _beside(recorded: Round, timeouts: list[Operation], prompt: list[Operation]) -> list[Operation]:
+def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[Operation]) -> list[Operation]:
     """Return the prompt errors that came during a timeout, or up to 3 s after it.
 
     The clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
     """
     t0 = recorded.hit_at
-    served_again = {
+    # For each client of the store under fault, when its wait for the failover ended.
+    served_again_at = {
         path: next((op.start for op in client.operations if op.outcome == "ok" and op.start > t0), inf)
         for path, client in recorded.clients.items()
         if store_of(path) == recorded.store
     }
-    not_for_failover = [op for op in timeouts if op.end <= t0 or op.start >= served_again.get(op.path, -inf)]
-    for_that_store = joined((op.start, op.end + SHORTEST_NS) for op in timeouts)
-    for_others = joined((op.start, op.end + SHORTEST_NS) for op in not_for_failover)
-    return [
-        op for op in prompt if covered(for_that_store if op.path in served_again else for_others, op.start, op.end + 1)
-    ]
+
+    def waited_for_failover(op: Operation) -> bool:
+        return op.path in served_again_at and op.end > t0 and op.start < served_again_at[op.path]
+
+    around_any_timeout = joined((op.start, op.end + SHORTEST_NS) for op in timeouts)
+    around_other_timeouts = joined((op.start, op.end + SHORTEST_NS) for op in timeouts if not waited_for_failover(op))
+
+    def is_excused(op: Operation) -> bool:
+        uses_store_under_fault = op.path in served_again_at
+        return _touches(around_any_timeout if uses_store_under_fault else around_other_timeouts, op)
+
+    return [op for op in prompt if is_excused(op)]

@@ -1,7 +1,7 @@
 """Finds the rounds that never began because the platform was not ready for a fault.
 
-round.json marks the first of them with `not_begun`, and no later round runs. Their promises are neither kept nor
-broken.
+round.json marks the first of them with `not_begun`, and no later round runs. Their promises (release gates) are
+neither kept nor broken. A round is one injected fault, and its `settings` are its round.json.
 """
 
 from __future__ import annotations
@@ -10,7 +10,8 @@ from collections.abc import Sequence
 
 from chaosblink.judgement.checkers.rounds import Round
 
-EVERY_ROUND, SENTENCE = "every-round-is-run", "Every planned round is run"
+EVERY_ROUND = "every-round-is-run"
+SENTENCE = "Every planned round is run"
 """The id and sentence of the unknown verdict that replaces these rounds, so that the run still fails."""
 
 

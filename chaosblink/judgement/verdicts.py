@@ -2,6 +2,10 @@
 
 Every round must keep a promise, and missing data never counts as kept. The results of conformance tests and of the
 user's own tests join these verdicts. Once a failure is stored, judging the run again cannot remove it.
+
+A promise is a release gate: a checker with a bound. A round is one injected fault, and an experiment has several. A run
+keeps a copy of its *own* promises. The user may *ask* for others with `report --promises`; the failures that these
+judge differently are then *overruled*, and stored in a file of their own.
 """
 
 from __future__ import annotations
@@ -10,6 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 from chaosblink.judgement import attempts, harm, not_timed, unbegun
 from chaosblink.judgement import promises as promise_file
@@ -73,7 +78,9 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     verdicts += _lost_evidence(recorded)
     for experiment in recorded.experiments:
         verdicts += judge_experiment(recorded, experiment, promised)
-    verdicts += [*_conformance(run), *(_of_test(test, verdicts) for test in own_tests.read(run))]
+    of_conformance = _conformance(run)
+    of_tests = [_of_test(test, verdicts) for test in own_tests.read(run)]
+    verdicts += of_conformance + of_tests
     if why := recorded.plan.get("stopped"):
         sentence = "This machine can carry the platform"
         verdicts.append(Verdict.without_figures("", MACHINE_CARRIES, sentence, NOT_TIMED, str(why)))
@@ -103,11 +110,12 @@ def _of_test(test: own_tests.Result, promised: list[Verdict]) -> Verdict:
     verdict = replace(verdict, component=TESTS, seconds=test.seconds)
     if not test.follows_promises:
         return verdict
-    words = {each.verdict for each in promised if each.experiment == test.experiment}
-    for word in (test.result, UNKNOWN):  # a test also fails if its promise lacks evidence
-        if word in words:
-            return replace(verdict, verdict=word, measured=Measured(follows_promises=True))
-    return replace(verdict, verdict=NOT_RUN)
+    of_its_experiment = {each.verdict for each in promised if each.experiment == test.experiment}
+    if test.result in of_its_experiment:
+        return replace(verdict, measured=Measured(follows_promises=True))
+    if UNKNOWN in of_its_experiment:  # a test also fails if its promise lacks evidence
+        return replace(verdict, verdict=UNKNOWN, measured=Measured(follows_promises=True))
+    return replace(verdict, verdict=NOT_RUN)  # no promise has the test's result any more
 
 
 def _conformance(run: Path) -> list[Verdict]:
@@ -124,7 +132,8 @@ def _conformance(run: Path) -> list[Verdict]:
 
 def check_rounds(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Checked]:
     """Return the findings of each of an experiment's rounds."""
-    applicable, allowed = _promises_for(run, experiment, promises), _allowed(run, promises)
+    applicable = _promises_for(run, experiment, promises)
+    allowed = _allowed(run, promises)
     return [check_round(each, applicable, allowed) for each in experiment.rounds]
 
 
@@ -143,7 +152,8 @@ def judge_experiment(
     checked = checked or check_rounds(run, experiment, promises)
     left_out = unbegun.why_not_begun([each.outline for each in checked])
     begun = [each for each in checked if str(each.outline.number) not in left_out]
-    if not any(each.outline.settings.get(LOCUST_RATE) for each in checked):  # its users waited for each answer
+    people_arrived_at_a_rate = any(each.outline.settings.get(LOCUST_RATE) for each in checked)
+    if not people_arrived_at_a_rate:  # Locust's users waited for each answer instead
         applicable = [promise for promise in applicable if ARRIVALS not in checker(promise.checker).NEEDS]
     verdicts = [_verdict(run, experiment, promise, begun) for promise in applicable]
     if left_out:
@@ -154,16 +164,18 @@ def judge_experiment(
 
 def _promises_for(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
     """Return the promises that apply to an experiment, with the bounds of the run's target."""
-    not_recorded = {*ADDED} - {*run.facts.get("records", ())}
-    promises = [promise for promise in promises if not not_recorded & {*checker(promise.checker).NEEDS}]
+    # ADDED lists the files that only later releases record. A promise that needs one is skipped in an older run.
+    not_recorded = set(ADDED) - set(run.facts.get("records", ()))
+    promises = [promise for promise in promises if not_recorded.isdisjoint(checker(promise.checker).NEEDS)]
     named = {name for promise in promises for name in promise.experiments}
-    wanted = {experiment.name} if experiment.name in named else named
-    applicable = [promise.on(run.target) for promise in promises if wanted and wanted <= set(promise.experiments)]
-    return (
-        applicable
-        if experiment.name in named or JOURNAL in not_recorded
-        else [*applicable, *promise_file.for_own_experiments()]
-    )
+    if experiment.name in named:
+        return [promise.on(run.target) for promise in promises if experiment.name in promise.experiments]
+
+    # No promise names the experiment, so it is a user's own. It gets the promises that all named experiments share.
+    shared = [promise.on(run.target) for promise in promises if named and named <= set(promise.experiments)]
+    if JOURNAL in not_recorded:  # the steady state of a user's experiment is judged from this file
+        return shared
+    return [*shared, *promise_file.for_own_experiments()]
 
 
 def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:
@@ -177,10 +189,12 @@ def write_verdicts(run: Path, recorded: Run | None = None) -> list[Verdict]:
     if not (run / PROMISES).exists():
         inventory.check(run, PROMISES)
         promise_file.keep(run)
-    verdicts, earlier = judge(run, recorded=recorded), _earlier_failures(run)
-    inventory.extend(run)
-    if own := promise_file.replaced(run):
-        verdicts, overruled = _beside_own(verdicts, _with_failures(judge(run, own), earlier), own)
+    verdicts = judge(run, recorded=recorded)
+    earlier = _earlier_failures(run)
+    inventory.extend(run)  # the inventory lists the run's files, so that a lost one is noticed
+    if own := promise_file.replaced(run):  # the user has asked for other promises
+        by_own = _with_failures(judge(run, own), earlier)
+        verdicts, overruled = _beside_own(verdicts, by_own, own)
         stored_verdicts.write(run / OVERRULED, overruled)
     else:
         verdicts = _with_failures(verdicts, earlier)
@@ -196,9 +210,15 @@ def _earlier_failures(run: Path) -> list[Verdict]:
 
 def _with_failures(verdicts: list[Verdict], earlier: list[Verdict]) -> list[Verdict]:
     """Return the verdicts with each earlier failure that the recordings no longer show."""
-    failed = {(each.experiment, each.promise) for each in verdicts if each.verdict == "fail"}
-    gone = {key: each for each in earlier if (key := (each.experiment, each.promise)) not in failed}
-    return [*(gone.pop((each.experiment, each.promise), each) for each in verdicts), *gone.values()]
+    still_failing = {_key(each) for each in verdicts if each.verdict == "fail"}
+    no_longer_shown = {_key(each): each for each in earlier if _key(each) not in still_failing}
+    # Such a failure takes the place of the new verdict. If there is no new verdict, it goes to the end.
+    updated = [no_longer_shown.pop(_key(each), each) for each in verdicts]
+    return [*updated, *no_longer_shown.values()]
+
+
+def _key(verdict: Verdict) -> tuple[str, str]:
+    return verdict.experiment, verdict.promise
 
 
 def _beside_own(
@@ -209,13 +229,16 @@ def _beside_own(
     Return the verdicts that count, and those that are overruled. Lost data cannot be overruled.
     """
     about_data = {promise.id for promise in own if not_timed.about_data(promise.checker)}
-    counting, overruled = {(each.experiment, each.promise): each for each in by_asked}, []
-    for each in (each for each in by_own if each.verdict in NOT_KEPT):
-        asked = counting.get((each.experiment, each.promise))
-        if each.verdict == FAIL and each.promise in about_data:
-            counting[each.experiment, each.promise] = each
-        elif not asked or (asked.verdict, asked.measured) != (each.verdict, each.measured):
-            overruled.append(each)
+    counting = {_key(each): each for each in by_asked}
+    overruled = []
+    for verdict in by_own:
+        if verdict.verdict not in NOT_KEPT:
+            continue
+        asked = counting.get(_key(verdict))
+        if verdict.verdict == FAIL and verdict.promise in about_data:
+            counting[_key(verdict)] = verdict
+        elif not asked or (asked.verdict, asked.measured) != (verdict.verdict, verdict.measured):
+            overruled.append(verdict)
     return list(counting.values()), overruled
 
 
@@ -239,9 +262,10 @@ def verdicts_of(run: Path, problems: list[str]) -> list[Verdict]:
 
 def terms_of(promise: Promise) -> Terms:
     """Return what the readers of a verdict need to know about its promise."""
-    arguments = promise.arguments
-    paths, stores = arguments.get("paths", ()), str(arguments.get("stores", ""))
-    return Terms(promise.checker, paths, stores, bool(arguments.get("accepted")), promise.bound_key or "")
+    paths = promise.arguments.get("paths", ())
+    stores = str(promise.arguments.get("stores", ""))
+    accepted = bool(promise.arguments.get("accepted"))
+    return Terms(promise.checker, paths, stores, accepted, bound_key=promise.bound_key or "")
 
 
 def by_experiment(verdicts: Iterable[Verdict]) -> dict[str, list[Verdict]]:
@@ -284,45 +308,69 @@ def paragraph(verdict: Verdict) -> str:
     return " ".join(sentences)
 
 
+class _RoundFinding(NamedTuple):
+    """A checker's finding, and the round that it is about."""
+
+    round: Round
+    finding: Finding
+
+
 def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[Checked]) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
-    findings, not_counted = attempts.counted(checked, promise)
-    word: Judgement = min((finding.verdict for _, finding in findings), key=WORST_FIRST.index, default="unknown")
-    deciding = [each for each in findings if each[1].verdict == word]
-    if word == "pass" and not (deciding := [each for each in deciding if _hits_its_set(each[0], promise)]):
-        why = f"it is about set {promise.needs_set}, which no round hit: run more rounds, or leave out --seed"
-        word, deciding = "not run", [(findings[0][0], Finding("not run", None, why))]
-    worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
-    quoted = worst if word == "pass" else deciding
-    reasons = [f"round {recorded.number}: {finding.why}" for recorded, finding in quoted]
-    not_run = experiment.not_run or (worst[0][1].why if word == "not run" else "")
-    configured = _configured([recorded for recorded, _ in findings], promise)
-    component = next((recorded.component for recorded, _ in findings if recorded.component), "unknown")
-    evidence = [one.folder / name for one, _ in findings for name in (ROUND, *checker(promise.checker).NEEDS)]
+    pairs, not_counted = attempts.counted(checked, promise)
+    counted = [_RoundFinding(*pair) for pair in pairs]
+    rounds = [each.round for each in counted]
+    judgement, deciding = _deciding(counted, promise)
+    worst = max(deciding, key=lambda each: each.finding.measured or 0, default=None)
+
+    # A pass quotes only its worst round. Any other verdict quotes every round that led to it.
+    quoted = [worst] if worst and judgement == "pass" else deciding
+    why = "; ".join(f"round {each.round.number}: {each.finding.why}" for each in quoted)
+    why_not_run = experiment.not_run or (worst.finding.why if worst and judgement == "not run" else "")
+    facts = [] if why_not_run else [fact.stored(each.round.number) for each in quoted for fact in each.finding.stated]
+
+    configured = _configured(rounds, promise)
+    component_under_fault = next((each.component for each in rounds if each.component), "unknown")
+    evidence = [each.folder / name for each in rounds for name in (ROUND, *checker(promise.checker).NEEDS)]
     worst_harm = harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
         promise=promise.id,
         sentence=promise.sentence,
-        component=promise.component.replace("{component}", component),
+        component=promise.component.replace("{component}", component_under_fault),
         bound=configured if promise.bound is None else promise.bound,
         configured_bound=configured,
         unit=promise.unit,
-        measured=_measured([finding for _, finding in findings], worst_harm),
-        verdict="not run" if not_run else word,
-        why=not_run or "; ".join(reasons) or "the run holds no round of this experiment",
+        measured=_measured([each.finding for each in counted], worst_harm),
+        verdict="not run" if why_not_run else judgement,
+        why=why_not_run or why or "the run holds no round of this experiment",
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],
-        reproduce=run.command(worst[0][0]) if worst else "",
+        reproduce=run.command(worst.round) if worst else "",
         not_counted=not_counted,
-        facts=[] if not_run else [fact.stored(one.number) for one, finding in quoted for fact in finding.stated],
+        facts=facts,
         terms=terms_of(promise),
     )
 
 
+def _deciding(counted: list[_RoundFinding], promise: Promise) -> tuple[Judgement, list[_RoundFinding]]:
+    """Return the worst verdict of any round, and the rounds that got it."""
+    judgement: Judgement = min((each.finding.verdict for each in counted), key=WORST_FIRST.index, default="unknown")
+    deciding = [each for each in counted if each.finding.verdict == judgement]
+    if judgement != "pass":
+        return judgement, deciding
+    if relevant := [each for each in deciding if _hits_its_set(each.round, promise)]:
+        return "pass", relevant
+    why = f"it is about set {promise.needs_set}, which no round hit: run more rounds, or leave out --seed"
+    return "not run", [_RoundFinding(counted[0].round, Finding("not run", None, why))]
+
+
 def _hits_its_set(recorded: Round, promise: Promise) -> bool:
-    """Return false if the fault was confined to another set than the one that the promise is about."""
-    confined = "@" in recorded.settings.get("selector", "") and recorded.rules.confined_to_its_set
-    return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
+    """Return false if the fault was confined to another set (shard) than the one that the promise is about."""
+    names_a_set = "@" in recorded.settings.get("selector", "")  # the selector of victims has the set after an `@`
+    is_confined = names_a_set and recorded.rules.confined_to_its_set  # rounds of older releases lack this rule
+    if not promise.needs_set or not is_confined:
+        return True
+    return recorded.set_number == str(promise.needs_set)
 
 
 def _measured(findings: list[Finding], worst_harm: Harm | None) -> Measured:
@@ -340,7 +388,7 @@ def _measured(findings: list[Finding], worst_harm: Harm | None) -> Measured:
 
 
 def _configured(rounds: Sequence[Round], promise: Promise) -> float | None:
-    """Return the largest configured bound, for promises about the outage of the component under fault."""
+    """Return the longest outage (ms) that the live settings allow, if the promise is about such an outage."""
     if not checker(promise.checker).has_formula:
         return None
     about_component = [recorded for recorded in rounds if promise.component in ("{component}", recorded.component)]

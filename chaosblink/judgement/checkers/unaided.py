@@ -37,7 +37,9 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
             for fate, titles in titles_by_fate.items()
         )
         return Finding.of("fail", unserved, *facts)
-    if silent := [each.title for each in clients if not _served(each.operations, _success_needed_since(recorded, each), undone_at)]:
+    if silent := [
+        each.title for each in clients if not _served(each.operations, _success_needed_since(recorded, each), undone_at)
+    ]:
         return unknown(f"no operation of {names(silent)} succeeded shortly before we undid the fault")
     return Finding("pass", unserved, f"{len(clients)} clients were served while the fault lasted ({fault_ms:g} ms)")
 

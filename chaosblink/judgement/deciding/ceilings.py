@@ -1,4 +1,9 @@
-"""Compares a verdict's worst round with the ceiling of a known failure, which is the most that the entry accepts."""
+"""Compares a verdict's worst round with the ceiling of a known failure.
+
+A team can list a broken promise (release gate) as known. The entry's *ceiling* is the most that it accepts, such as `3`
+or `12s`. A verdict has one *figure* for each round (injected fault). If that is a count, such as lost writes, the
+verdict may also have a `Harm`, which measures the same failure as a time.
+"""
 
 from __future__ import annotations
 
@@ -32,10 +37,12 @@ def compare(verdict: Verdict, ceiling: float | str | None) -> Compared:
     """Compare a verdict with a ceiling. If the verdict counts something, a duration limits its `Harm` instead."""
     if ceiling is None:
         return Compared(None, None, verdict.unit, None)
-    harm = verdict.measured.harm if is_duration(ceiling) and not is_time(verdict) else None
+    duration_limits_a_count = is_duration(ceiling) and not is_time(verdict)
+    harm = verdict.measured.harm if duration_limits_a_count else None
     worst = harm.ms if harm else worst_figure(verdict)
+    compares_times = harm or is_time(verdict)
     try:
-        limit = scalars.duration(ceiling, "ms") if harm or is_time(verdict) else scalars.number(str(ceiling))
+        limit = scalars.duration(ceiling, "ms") if compares_times else scalars.number(str(ceiling))
     except ValueError:
         limit = None
     excess: Excess | None
@@ -70,4 +77,5 @@ def worst_figure(verdict: Verdict) -> float | None:
     if not verdict.measured.is_complete:
         return None
     worst = max(figure for figure in verdict.measured.rounds if figure is not None)
-    return None if verdict.verdict == FAIL and worst <= (verdict.bound or 0) else float(worst)
+    failed_within_its_bound = verdict.verdict == FAIL and worst <= (verdict.bound or 0)
+    return None if failed_within_its_bound else float(worst)

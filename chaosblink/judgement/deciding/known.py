@@ -1,6 +1,7 @@
 """Reads a team's list of known failures (`--known`), and matches it with the promises that a run did not keep.
 
-Each entry lets a promise be broken until a day, and up to a ceiling.
+A promise is a release gate. Each entry lets some promises be broken until a day, and up to a *ceiling*: the worst
+figure that it accepts. An entry has one waiver for each promise that it names.
 """
 
 from __future__ import annotations
@@ -37,11 +38,16 @@ def read(source: str) -> list[KnownFailure]:
         step = "write a list whose entries have `promise`, `ceiling`, `until` (YYYY-MM-DD) and `reason`"
         raise PlatformError(f"{where}: {error}; {step}") from None
     for waiver in (waiver for entry in entries for waiver in entry.waivers):
-        if not all(text and all(map(is_text, text)) for text in (waiver.promise, waiver.reason)):
+        if not (_is_readable(waiver.promise) and _is_readable(waiver.reason)):
             raise PlatformError(f"{where}: give {waiver.promise!a} a name and a reason, without control characters")
     if len(as_argument(entries)) > _LONGEST_LIST:
         raise PlatformError(f"{where} has over {_LONGEST_LIST:,} characters: list several promises in one entry")
     return entries
+
+
+def _is_readable(text: str) -> bool:
+    """Return whether a text is not empty, and has no control characters."""
+    return bool(text) and all(is_text(character) for character in text)
 
 
 def as_argument(entries: list[KnownFailure]) -> str:
@@ -69,7 +75,9 @@ class Matches:
 
 def match(verdicts: Iterable[Verdict], entries: list[KnownFailure], checkers: Mapping[str, str]) -> Matches:
     """Match entries that have not expired. `checkers` has the checker of each promise."""
-    covered, above_ceiling, uncovered = {}, {}, set()
+    covered: dict[str, Match] = {}
+    above_ceiling: dict[str, Match] = {}
+    uncovered: set[str] = set()
     for verdict in (each for each in verdicts if each.verdict in NOT_KEPT):
         listed = entries_about(verdict, entries) if may_be_known(verdict, checkers) else []
         matches = [Match(entry, compare(verdict, entry.ceiling)) for entry in listed]
@@ -79,23 +87,27 @@ def match(verdicts: Iterable[Verdict], entries: list[KnownFailure], checkers: Ma
             uncovered.add(verdict.key)
             if matches and _can_exceed(verdict):
                 above_ceiling[verdict.key] = matches[-1]
-    # A run that is judged by other promises may have two verdicts with one key. Both must be covered.
+    # After `report --promises`, a key may have a verdict by the old promise and one by the new. Both must be covered.
     return Matches({key: each for key, each in covered.items() if key not in uncovered}, above_ceiling)
 
 
 def entries_about(verdict: Verdict, entries: list[KnownFailure]) -> list[KnownFailure]:
     """Return the entries that name a verdict. If one has a ceiling, those without do not count."""
-    word = UNKNOWN if verdict.verdict == UNKNOWN else FAIL
-    naming = [entry for entry in entries if entry.verdict == word and entry.covers(verdict.key)]
-    return [entry for entry in naming if entry.ceiling is not None] or naming
+    listed_as = UNKNOWN if verdict.verdict == UNKNOWN else FAIL  # an entry for a failure also covers "not timed"
+    naming = [entry for entry in entries if entry.verdict == listed_as and entry.covers(verdict.key)]
+    with_ceiling = [entry for entry in naming if entry.ceiling is not None]
+    return with_ceiling or naming
 
 
 def may_be_known(verdict: Verdict, checkers: Mapping[str, str]) -> bool:
     """Return whether an entry may cover a verdict. None covers a fault without effect, or data that was not read."""
     checker = checkers.get(verdict.promise)
+    if checker in of_kind(Kind.PROOF):  # these check that the fault took effect
+        return False
     if verdict.verdict == FAIL:
-        return checker not in of_kind(Kind.PROOF) and not verdict.measured.follows_promises
-    return checker is not None and checker not in of_kind(Kind.PROOF, Kind.LOSS)
+        return not verdict.measured.follows_promises  # a test that repeats a promise is excused with that promise
+    # The evidence is missing. An entry may accept that for a promise, unless the promise is about lost data.
+    return checker is not None and checker not in of_kind(Kind.LOSS)
 
 
 def expired(entries: list[KnownFailure], day: date) -> Iterator[RunFailure]:

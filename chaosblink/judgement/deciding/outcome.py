@@ -2,6 +2,10 @@
 
 `decide` gathers the verdicts, the options and whatever may excuse a failure, and hands them to `outcome_rules`.
 `report.outcome_words` puts the result into sentences.
+
+A verdict is the result of one promise (release gate) in one experiment, and its `key` is `experiment/promise`. Three
+options may excuse a failure: `--known` lists accepted failures, `--confirm` runs failed experiments a second time, and
+`--slow-machine` accepts late times.
 """
 
 from __future__ import annotations
@@ -84,17 +88,17 @@ class Outcome:
     @property
     def verdicts(self) -> list[Verdict]:
         """The verdicts on promises and tests, followed by one for each failure of the run itself."""
-        return [*self.grounds.verdicts, *self._of_the_run()]
+        return [*self.grounds.verdicts, *self._failures_of_the_run()]
 
     @property
     def failing_promises(self) -> list[Verdict]:
         """The verdicts on promises and tests that fail the run."""
-        return self._with(*FAILING)
+        return self._verdicts_with(*FAILING)
 
     @cached_property
     def failing(self) -> list[str]:
         """The keys of those, and of the failures of the run itself."""
-        return [each.key for each in (*self.failing_promises, *self._of_the_run())]
+        return [each.key for each in (*self.failing_promises, *self._failures_of_the_run())]
 
     @property
     def known(self) -> dict[str, known.Match]:
@@ -104,14 +108,16 @@ class Outcome:
     @cached_property
     def let_pass(self) -> dict[str, Consequence]:
         """The promises that were not kept but do not fail the run, each with its excuse."""
-        excused = {each.key: excuse for excuse in EXCUSES for each in self._with(excuse)}
+        excused = {each.key: excuse for excuse in EXCUSES for each in self._verdicts_with(excuse)}
         return excused | dict.fromkeys(self.known, Consequence.KNOWN_FAILURE)
 
-    def _with(self, *consequences: Consequence) -> list[Verdict]:
+    def _verdicts_with(self, *consequences: Consequence) -> list[Verdict]:
+        """Return the verdicts to which the rules gave one of these consequences."""
         pairs = zip(self.grounds.verdicts, self.decision.consequences, strict=True)
         return [verdict for verdict, consequence in pairs if consequence in consequences]
 
-    def _of_the_run(self) -> list[Verdict]:
+    def _failures_of_the_run(self) -> list[Verdict]:
+        """Return a verdict for each failure that belongs to no promise, such as an interruption."""
         failures = [*self.grounds.failures]
         if self.decision.nothing_judged and not self.decision.too_slow:
             why = "; ".join(self.grounds.unreadable) or "no promise was kept or broken"
@@ -129,9 +135,10 @@ def decide(folder: Path, verdicts: list[Verdict] | None = None) -> Outcome:
 
 def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) -> list[str]:
     """Return the failures in the `repeated` experiments that the second run of `--confirm` has seen to be kept."""
-    if second.code:
+    if second.code:  # the second run failed too
         return []
     kept = {each.key for each in second.verdicts if each.verdict == PASS}
+    # The verdict EVERY_ROUND exists only if rounds were left out, so a run that passed has kept it.
     kept |= {f"{name}/{EVERY_ROUND}" for name in repeated}
     return [key for key in first.failing if key in kept and key.split("/")[0] in repeated]
 
@@ -155,10 +162,12 @@ def _rule_input(verdict: Verdict, grounds: Grounds) -> RuleInput:
 def _grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
     unreadable: list[str] = []
     verdicts = verdicts_of(folder, unreadable) if verdicts is None else verdicts
-    run, stored = read_run(folder), circumstances.read(folder)
+    run = read_run(folder)
+    stored = circumstances.read(folder)
     options = run.facts.get("options") or {}
 
-    used, replaced = promises.of_run(folder), promises.replaced(folder)
+    used = promises.of_run(folder)
+    replaced = promises.replaced(folder)  # the run's own promises, if `report --promises` has named others
     checkers = {promise.id: promise.checker for promise in (*used, *replaced)}
     overruled = read_if_there(folder / OVERRULED)
 
@@ -189,7 +198,9 @@ def _grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
 
 def _asked_for_but_not_run(run: Run) -> list[RunFailure]:
     """Return a failure for each experiment that the user named, and that the platform could not run."""
-    asked = () if run.plan.get("stopped") else (run.facts.get("options") or {}).get(ASKED_FOR, ())
+    if run.plan.get("stopped"):  # a slow machine stopped the run, which has its own verdict
+        return []
+    asked = (run.facts.get("options") or {}).get(ASKED_FOR, ())
     step = "leave it out, or add --if-possible"
     return [
         RunFailure(f"{each.name}-is-run", f"The experiment {each.name} is run", f"{each.not_run}; {step}", code=2)

@@ -2,6 +2,9 @@
 
 They read no file and word no sentence. Each verdict is a `RuleInput`, and gets the first
 `Consequence` that applies to it.
+
+A verdict is the result of a promise (release gate) or of a test: pass, fail, unknown, not run, or "not timed" if a time
+was late while our own machine was slow. A `RunFailure` belongs to no promise; an interruption is one.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from enum import Enum, auto
 from chaosblink.recording.circumstances import ENDS, RunFailure
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = 1, 2, 130
+"""The exit codes besides 0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,12 +78,13 @@ class ExitDecision:
 def decide(
     cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False
 ) -> ExitDecision:
-    """Decide a run."""
+    """Decide a run's exit code. `slow_machine` is the option by which the user accepts late times."""
     consequences = _with_tests_excused(cases, [_consequence(case, slow_machine) for case in cases])
     too_slow = Consequence.MACHINE_TOO_SLOW in consequences
     nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
     if nothing_judged and not too_slow:
-        failures = [*failures, RunFailure(id="", sentence="", why="")]  # `Outcome` names it
+        # A run that has judged nothing must not pass. Only this failure's code matters here; `Outcome` words it.
+        failures = [*failures, RunFailure(id="", sentence="", why="")]
     failing = [case for case, consequence in zip(cases, consequences, strict=True) if consequence in FAILING]
     return ExitDecision(
         code=_exit_code(failing, failures, too_slow),
@@ -93,13 +98,14 @@ def decide(
 def _consequence(case: RuleInput, slow_machine: bool) -> Consequence:
     not_timed = case.verdict == "not timed"
     may_be_late = slow_machine and case.only_late and not case.above_ceiling
+    is_accepted_as_late = slow_machine if not_timed else (case.verdict == "fail" and may_be_late)
     consequences = {
         Consequence.NOTHING_WRONG: case.verdict in ("pass", "not run"),
         Consequence.KNOWN_FAILURE: case.known,
         Consequence.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
         Consequence.ABOVE_CEILING: case.above_ceiling,
         Consequence.PASSED_AGAIN: case.passed_again,
-        Consequence.LATE_TIME_ACCEPTED: slow_machine if not_timed else case.verdict == "fail" and may_be_late,
+        Consequence.LATE_TIME_ACCEPTED: is_accepted_as_late,
         Consequence.NOT_TIMED: not_timed,
         Consequence.NOT_KEPT: True,
     }
@@ -109,25 +115,28 @@ def _consequence(case: RuleInput, slow_machine: bool) -> Consequence:
 def _with_tests_excused(cases: Sequence[RuleInput], consequences: list[Consequence]) -> list[Consequence]:
     """Let a test that repeats a promise's verdict fail the run only if such a promise does."""
     ruled = list(zip(cases, consequences, strict=True))
-    failing = {
+    failing_promises = {
         (case.experiment, case.verdict) for case, consequence in ruled if consequence in FAILING and not case.own_test
     }
-    return [
-        Consequence.EXCUSED_WITH_ITS_PROMISE
-        if consequence in FAILING and case.follows_promises and (case.experiment, case.verdict) not in failing
-        else consequence
-        for case, consequence in ruled
-    ]
+    result = []
+    for case, consequence in ruled:
+        its_promise_is_excused = case.follows_promises and (case.experiment, case.verdict) not in failing_promises
+        if consequence in FAILING and its_promise_is_excused:
+            result.append(Consequence.EXCUSED_WITH_ITS_PROMISE)
+        else:
+            result.append(consequence)
+    return result
 
 
 def _exit_code(failing: Sequence[RuleInput], failures: Sequence[RunFailure], too_slow: bool) -> int:
-    """Return the exit code: an early end comes first, then a failure, a small machine, missing evidence, no times."""
-    if ended := [each.code for each in failures if each.id == ENDS or each.code == INTERRUPTED]:
-        return max(ended)
+    """Return the exit code for the verdicts that fail the run. The first case that applies decides."""
+    if codes_of_early_ends := [each.code for each in failures if each.id == ENDS or each.code == INTERRUPTED]:
+        return max(codes_of_early_ends)
     if "fail" in _verdicts(failing, failures):
         return BROKEN
     if too_slow:
         return NOT_POSSIBLE
+    # Only "unknown" and "not timed" remain. Missing evidence has the lower code, and takes precedence.
     codes = [NOT_POSSIBLE if case.verdict == "not timed" else BROKEN for case in failing]
     return min([*codes, *(each.code for each in failures)], default=0)
 
