@@ -25,9 +25,13 @@ class Requirements:
     """The options of `verify` that are about the run's content; PlatformError if they make no sense."""
 
     subject: str | None
+    """The commit or version that must have been tested."""
     expect: tuple[str, ...]
+    """The experiments that must have run."""
     rounds: int | None
+    """The fewest repetitions of each."""
     load: int | None
+    """The fewest requests a second in each."""
     chart: str | None
     files: tuple[str, ...]
     """The files with the chart's values."""
@@ -66,11 +70,12 @@ def _too_few_rounds(scope: SignedScope, expected: tuple[str, ...], least: int) -
 
 
 def _too_light(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
-    """Yield a line for each experiment that had a round with fewer requests a second."""
+    """Yield a line for each expected experiment with too light a round. If none of them has a load, all count."""
     if not scope.loads:
         yield "TOO LITTLE LOAD: the signature names none"
-    for name in [name for name in scope.loads if name in expected] or scope.loads:
-        if (lowest := scope.rate(name)) < least:
+    expected_with_load = [name for name in scope.loads if name in expected]
+    for name in expected_with_load or scope.loads:
+        if (lowest := scope.rates[name]) < least:
             yield f"TOO LITTLE LOAD: {name} had {lowest:g} of {least} requests a second"
         elif name in scope.unproven_loads:
             yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
@@ -83,13 +88,17 @@ def _other_chart(scope: SignedScope, source: str, files: tuple[str, ...]) -> Ite
 
     if not scope.chart:
         return ["OTHER CHART: the signature names none, because its run installed no chart"]
-    names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
-    chart = Chart(source, files, release=names["release"], namespace=names["namespace"])
+    chart = Chart(source, files, release=scope.chart.get("release", ""), namespace=scope.chart.get("namespace", ""))
     return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
 
 
 def _ran(scope: SignedScope, image: str) -> bool:
     """Return whether an image with this digest ran, under this name if it has one. The tag may be left out."""
-    wanted, _, digest = image.rpartition("@")
-    fitting = [name for name in scope.images if wanted in ("", name.partition("@")[0], _TAG.sub("", name))]
-    return any(digest in scope.images[name] for name in fitting)
+    wanted_name, _, digest = image.rpartition("@")
+    for name, digests in scope.images.items():
+        with_tag = name.partition("@")[0]
+        without_tag = _TAG.sub("", name)
+        name_fits = not wanted_name or wanted_name in (with_tag, without_tag)
+        if name_fits and digest in digests:
+            return True
+    return False

@@ -1,6 +1,8 @@
 """Words a signed release decision for the terminal, for the commands `sign` and `verify`.
 
-Long lists are cut short unless the user gave `--verbose`.
+A decision accepts or rejects a run of chaos experiments. Its waivers accept single failures until a date, and its scope
+lists what was tested. A check is `not timed` if the machine was too slow to judge its time. A run may have been reduced
+to a baseline: its figures and its signature. Long lists are cut short unless the user gave `--verbose`.
 """
 
 from __future__ import annotations
@@ -40,8 +42,13 @@ def file_changes(changes: list[FileChange], absent: int) -> Iterator[str]:
     removed = [name for what, name in changes if what == REMOVED]
     if absent:
         yield f"The report and the recordings ({absent} files) are not here and were NOT checked."
-    elif removed and all(name.endswith(".log") or "/logs/" in name or "/." in f"/{name}" for name in removed):
+    elif removed and all(_is_log_or_hidden(name) for name in removed):
         yield "Only logs or hidden files are missing: check .gitignore, or whether an upload skips hidden files."
+
+
+def _is_log_or_hidden(path: str) -> bool:
+    is_hidden = any(part.startswith(".") for part in path.split("/"))
+    return path.endswith(".log") or "/logs/" in path or is_hidden
 
 
 def waivers(decision: Decision, most: int = LISTED) -> list[str]:
@@ -60,28 +67,49 @@ def scope_lines(scope: SignedScope | None, briefly: bool = False) -> Iterator[st
         return
     if scope.tested:
         yield f"  {' '.join(scope.tested)}"
-    tested = f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
+    subject = f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
     rests_on = f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
-    no_result = {"not run": scope.not_run, "not timed": scope.not_timed}
     if is_verbose():
-        yield from (tested, *([f"  with: BlinkChaos {scope.tool}"] if scope.tool else []), rests_on)
-        yield from (f"  image: {name} ({', '.join(digests)})" for name, digests in scope.images.items())
-        for name, count in scope.rounds.items():
-            rounds = "1 round" if count == 1 else f"{count} rounds"
-            yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"
-        for word, reasons in no_result.items():
-            yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
-        yield from scope.warnings
-        return
-    counts = {word: sum(map(len, reasons.values())) for word, reasons in no_result.items()}
-    counts = {"rounds": sum(scope.rounds.values()), **counts, "warnings": len(scope.warnings)}
+        yield subject
+        if scope.tool:
+            yield f"  with: BlinkChaos {scope.tool}"
+        yield rests_on
+        yield from _details(scope)
+    elif briefly:
+        yield f"{subject}; {_counted_details(scope)}"
+    else:
+        yield subject
+        yield f"  {shorten(rests_on, _LONGEST)}"
+        yield f"  {_counted_details(scope)}"
+        for warning in few(scope.warnings, "warnings"):
+            yield shorten(warning, _LONGEST)
+
+
+def _details(scope: SignedScope) -> Iterator[str]:
+    """Yield the lines that only `--verbose` shows in full."""
+    for name, digests in scope.images.items():
+        yield f"  image: {name} ({', '.join(digests)})"
+    for name, count in scope.rounds.items():
+        rounds = "1 round" if count == 1 else f"{count} rounds"
+        yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"
+    for why, promises in scope.not_run.items():
+        yield f"  not run: {', '.join(promises)} ({why})"
+    for why, promises in scope.not_timed.items():
+        yield f"  not timed: {', '.join(promises)} ({why})"
+    yield from scope.warnings
+
+
+def _counted_details(scope: SignedScope) -> str:
+    """Return words such as `rounds: 6, not run: 2; --verbose has the details`."""
+    counts = {
+        "rounds": sum(scope.rounds.values()),
+        "not run": sum(len(promises) for promises in scope.not_run.values()),
+        "not timed": sum(len(promises) for promises in scope.not_timed.values()),
+        "warnings": len(scope.warnings),
+    }
     counted = ", ".join(f"{word}: {count}" for word, count in counts.items() if count)
-    rest = f"{counted}{counted and '; '}--verbose has the details"
-    if briefly:
-        yield f"{tested}; {rest}"
-        return
-    yield from (tested, f"  {shorten(rests_on, _LONGEST)}", f"  {rest}")
-    yield from (shorten(each, _LONGEST) for each in few(scope.warnings, "warnings"))
+    hint = "--verbose has the details"
+    return f"{counted}; {hint}" if counted else hint
 
 
 def trust(signers: Path | None, key_has_expired: bool) -> str:
@@ -97,8 +125,9 @@ def trust(signers: Path | None, key_has_expired: bool) -> str:
 
 
 def answer(objections: list[str], decision: Decision, baseline_only: bool, any_signer: bool) -> str:
-    """Return the last line of `verify`, which agrees with the exit code."""
+    """Return the last line of `verify`, which agrees with the exit code. An objection reads `HEADING: details`."""
     if objections:
-        return f"NOT VERIFIED: {'; '.join(dict.fromkeys(each.partition(':')[0] for each in objections))}"
+        headings = dict.fromkeys(objection.partition(":")[0] for objection in objections)
+        return f"NOT VERIFIED: {'; '.join(headings)}"
     limits = (", only as a baseline" if baseline_only else "") + (", signer not checked" if any_signer else "")
     return f"VERIFIED{limits}: {decision.word}"

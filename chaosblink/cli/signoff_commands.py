@@ -1,6 +1,8 @@
 """The commands for a release decision, `compare`, `sign` and `verify`, and the options that name earlier runs.
 
-Each command imports its modules itself, so that `--help` starts quickly.
+A run is a folder with the results of chaos experiments, and a night is a folder of several runs. A promise is a bound
+that the platform must keep, and a waiver accepts a broken one until a date. A baseline is the earlier run that a new
+one is compared with. Each command imports its modules itself, so that `--help` starts quickly.
 """
 
 from __future__ import annotations
@@ -20,6 +22,7 @@ from chaosblink.recording.files import PAGE
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 clear_errors = clear_errors_of("chaosblink", "nothing was changed")
+"""A decorator that turns a command's errors into short messages."""
 _NO_SIGNERS = (
     "CANNOT TELL who signed: name the allowed signers with --signers FILE or git's gpg.ssh.allowedSignersFile, "
     "or use --any-signer"
@@ -69,7 +72,9 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
     check_distinct(old, new)
     check_whole(new)
     baseline = snapshot_of(old)
-    compared = comparison.compare(baseline, measured_like(baseline, snapshot_of(new), new), partial)
+    # An earlier release may have defined an outage differently, so the new run is measured as the baseline was.
+    new_figures = measured_like(baseline, snapshot_of(new), new)
+    compared = comparison.compare(baseline, new_figures, partial)
     answer = comparison_answer.answer(compared, partial=partial, few_rounds=few_rounds)
     _print(*filter(None, [answer.line, answer.step]))
     if not compared.refused or everything:
@@ -129,11 +134,14 @@ def sign(
     fingerprint, comment = keys.describe(key)
     waivers = [Waiver(promise, until.date(), reason) for promise, until, reason in waive]
     now = datetime.now().astimezone().isoformat(timespec="seconds")
-    decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
-    is_night = signature.is_night(run)
-    decision = (night.sign if is_night else signing.sign)(run, decision, key)
-    if not is_night and (compared := summary.read(run).comparison):
-        _print(compared)
+    signer = comment if by is None else by
+    decision = signature.Decision(by=signer, key=fingerprint, wall=now, accepted=not reject, waivers=waivers, note=note)
+    if signature.is_night(run):
+        decision = night.sign(run, decision, key)
+    else:
+        decision = signing.sign(run, decision, key)
+        if comparison_line := summary.read(run).comparison:
+            _print(comparison_line)
     _print(*signature_lines.waivers(decision), *signature_lines.scope_lines(decision.scope))
     if decision.accepted and (why := signature.why_untrusted(run)):
         _print(f"Later runs will ignore this signature: {why}")
@@ -199,10 +207,13 @@ def verify(
     objections = folder.objections(requirements, baseline_only)
     _print(*folder.lines(objections))
     _print(signature_lines.trust(allowed.path if allowed else None, folder.key_has_expired))
-    if not (objections or allowed or any_signer):
+    signer_is_unchecked = not allowed and not any_signer
+    if signer_is_unchecked and not objections:
         _print(_NO_SIGNERS)
         sys.exit(2)
-    _print(signature_lines.answer(objections, folder.decision, bool(folder.absent), any_signer))
+    _print(
+        signature_lines.answer(objections, folder.decision, baseline_only=bool(folder.absent), any_signer=any_signer)
+    )
     sys.exit(1 if objections else 0)
 
 

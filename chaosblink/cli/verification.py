@@ -1,6 +1,8 @@
 """Examines a signed run or night for `chaosblink verify`: its signature, its files, and what it has tested.
 
-An objection is a reason not to rely on the folder. It is one line that begins with a phrase in capitals.
+A night is a folder of several runs. A user may reduce a run to a baseline for later comparisons, which keeps only its
+figures and the signature's two files. A waiver is the signer's acceptance of a failure until a date. An objection is a
+reason not to rely on the folder. It is one line that begins with a phrase in capitals.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ class SignedFolder:
     key_has_expired: bool
 
     def objections(self, requirements: Requirements, baseline_only: bool) -> list[str]:
-        """Return every objection. With `baseline_only`, the absent files are none."""
+        """Return every objection. With `baseline_only`, the user accepts a run that was reduced to a baseline."""
         objections = []
         if _is_altered(self.changes):
             objections.append("CHANGED since it was signed")
@@ -43,7 +45,8 @@ class SignedFolder:
             objections.append("REJECTED by its signer")
         if any(waiver.expired for waiver in self.decision.waivers):
             objections.append("EXPIRED: a waiver has ended")
-        return [*objections, *requirements.shortfalls(self.scope or SignedScope([], {}, {}))]
+        scope = self.scope or SignedScope(experiments=[], not_run={}, not_timed={})
+        return [*objections, *requirements.shortfalls(scope)]
 
     def lines(self, objections: list[str]) -> Iterator[str]:
         """Yield the objections, the changed files and the decision, for the terminal."""
@@ -52,6 +55,7 @@ class SignedFolder:
         yield from signature_lines.few(objections or [intact], "objections")
         yield from signature_lines.file_changes(self.changes, self.absent)
         yield f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}"
+        # The more there is to say above, the shorter the rest becomes.
         yield from signature_lines.waivers(decision, most=2 if self.changes else signature_lines.LISTED)
         if decision.note:
             yield f"  note: {decision.note}"
@@ -61,13 +65,14 @@ class SignedFolder:
 def examine(folder: Path, signers: Signers | None) -> SignedFolder:
     """Check a folder's signature and files; NotVerified if the signature is invalid, or `signers` do not allow it."""
     if not (signature.is_signed(folder) or signature.is_night(folder) or (folder / FIGURES).exists()):
-        check_folder(folder)
+        check_folder(folder)  # a wrong folder gets a better message than "not signed"
     verified = signature.checked(folder, signers)
     statement = verified.statement
     changes = signature.differences(folder, statement)
     absent = signature.beyond_baseline(statement, changes)
     changes = [change for change in changes if change not in absent]
     scope = statement.decision.scope
+    # What an earlier release did not sign can be read from the run, but only if all its files are as they were signed.
     if scope and not absent and not _is_altered(changes):
         scope = signing.upgraded(scope, folder)
     return SignedFolder(statement.decision, scope, changes, len(absent), verified.key_has_expired)

@@ -1,8 +1,12 @@
 """Decides which figures changed between two runs, or why the runs cannot be compared (docs/guides/compare.md).
 
-A `Snapshot` is a run without its recordings. It has a `Figure` for each promise in each experiment: the verdict, and
-the value in every round. Lower values are better. Each figure gets a `Change`, whose word comes from its two verdicts
-or from its two sets of rounds, whichever is the more serious.
+`chaosblink compare`, `run --baseline` and `run --gate` all use `compare`. A promise is a bound that the platform must
+keep, such as the longest outage. A round is one repetition of an experiment. A `Snapshot` is a run without its
+recordings. It has a `Figure` for each promise in each experiment: the verdict, and the value in every round. Its
+`known` values are those of the rounds that could be measured. Lower values are better.
+
+Each figure gets a `Change` with a word such as `worse`. The word comes from the two verdicts or from a statistical test
+of the two sets of rounds, whichever gives the more serious one.
 """
 
 from __future__ import annotations
@@ -31,7 +35,10 @@ LOAD = "load"
 NO_FIGURE = {UNKNOWN: "it could not be judged", NOT_TIMED: "the machine was too busy or too slow to time it"}
 """The verdicts that leave a promise without a usable figure, each with its reason."""
 _REJOINS = "redundant"
-"""Marks the promises about a server's return. A sound one may wait for a periodic check, which looks like a tail."""
+"""A part of the id of each promise about how soon a server rejoins.
+
+A healthy server may have to wait for a periodic check first, so a few slow rounds do not show a regression.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,15 +59,16 @@ class Change:
 
     @property
     def has_two_rules(self) -> bool:
-        """Whether it is an outage that the two runs measured in different ways."""
+        """Whether it is an outage, and only one of the runs counted delayed requests as a part of it."""
         return bool(self.old and self.new and self.old.counts_held != self.new.counts_held)
 
     @property
     def suspect(self) -> bool:
         """Whether every new round is above every old one, with a shift that would count in a longer run."""
-        if self.has_two_rules:
+        if self.has_two_rules or not self.old or not self.ranked:
             return False
-        return bool(self.old and self.ranked and self.ranked.delta == 1 and slowdown.matters(self.old, self.ranked))
+        all_are_higher = self.ranked.delta == 1
+        return all_are_higher and slowdown.matters(self.old, self.ranked)
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,30 +125,36 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
     """
     if why := _refusal(old, new):
         return Comparison(old, new, refused=why)
-    keys = new.figures | old.figures
+    keys = list(new.figures | old.figures)
     tests = {
         key: rank_test(old.figures[key].known, new.figures[key].known)
         for key in keys
         if _can_be_ranked(old.figures.get(key), new.figures.get(key))
     }
-    p_greater = holm({key: test.p_greater for key, test in tests.items()})
-    p_less = holm({key: test.p_less for key, test in tests.items()})
+    p_values = _corrected_p_values(tests)
     changes = [*_collapsed_capacity(old, new), *_lighter_load(old, new), *_lost_rules(old, new)]
-    lost = _lost_tests(old, new, partial)
+    no_longer_run = _lost_tests(old, new, partial)
     for key in keys:
-        change = lost.get(key) or _by_verdicts(key, old.figures.get(key), new.figures.get(key))
+        change = no_longer_run.get(key) or _by_verdicts(key, old.figures.get(key), new.figures.get(key))
         if test := tests.get(key):
-            p = p_greater[key] if test.shift > 0 else p_less[key]
-            word, why = _by_rounds(old, new, key, test, p, len(tests))
-            if ORDER.index(word) < ORDER.index(change.word):
+            word, why = _by_rounds(old, new, key, test, p_values[key], tested=len(tests))
+            is_more_serious = ORDER.index(word) < ORDER.index(change.word)
+            if is_more_serious:
                 change = replace(change, word=word, why=why or change.why)
-            change = replace(change, ranked=test, p=p)
-        elif change.word == SAME and _hides_slowdown(change, len(tests)):
+            change = replace(change, ranked=test, p=p_values[key])
+        elif change.word == SAME and _hides_slowdown(change, tested=len(tests)):
             change = replace(change, word=TOO_FEW)
         if change.has_two_rules and change.word in (WORSE, BROKEN, BETTER):
             change = replace(change, word=UNCLEAR, why="only one of the runs counted held requests as an outage")
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+
+
+def _corrected_p_values(tests: dict[str, Ranked]) -> dict[str, float]:
+    """Return each test's p in the direction of its shift, corrected for the number of tests."""
+    p_greater = holm({key: test.p_greater for key, test in tests.items()})
+    p_less = holm({key: test.p_less for key, test in tests.items()})
+    return {key: p_greater[key] if test.shift > 0 else p_less[key] for key, test in tests.items()}
 
 
 def good_rounds(baseline: Snapshot, experiments: Collection[str] = ()) -> int:
@@ -153,16 +167,27 @@ def rounds_against(baseline: Snapshot, experiments: Collection[str] = ()) -> int
 
     A new run makes up for a short baseline with up to twice as many rounds. If that is not enough, it gets None.
     """
-    counts, good = _round_counts(baseline, experiments), good_rounds(baseline, experiments)
-    fewest = min(counts, default=good)
-    return next((rounds for rounds in range(good, 2 * good + 1) if can_tell(fewest, rounds, len(counts))), None)
+    round_counts = _round_counts(baseline, experiments)
+    recommended = good_rounds(baseline, experiments)
+    old_rounds = min(round_counts, default=recommended)
+    for new_rounds in range(recommended, 2 * recommended + 1):
+        if can_tell(old_rounds, new_rounds, figures=len(round_counts)):
+            return new_rounds
+    return None
 
 
 def _round_counts(baseline: Snapshot, experiments: Collection[str]) -> list[int]:
     """Return the number of rounds of each figure that will probably go through the rank test."""
     usable = [figure for figure in baseline.figures.values() if figure.verdict not in NO_FIGURE]
-    chosen = [figure for figure in usable if figure.experiment in experiments] or usable
-    return [len(each.known) for each in chosen if each.is_time or (each.sampled and len({*each.known}) > 1)]
+    chosen = [figure for figure in usable if figure.experiment in experiments]
+    if not chosen:  # no experiment was named, or the baseline has none of them
+        chosen = usable
+    return [len(figure.known) for figure in chosen if _is_likely_to_vary(figure)]
+
+
+def _is_likely_to_vary(figure: Figure) -> bool:
+    """Return whether a figure is a measured time, or another measurement that has already varied."""
+    return figure.is_time or (figure.sampled and len(set(figure.known)) > 1)
 
 
 def _refusal(old: Snapshot, new: Snapshot) -> str:
@@ -220,17 +245,24 @@ def _by_rounds(old: Snapshot, new: Snapshot, key: str, test: Ranked, p: float, t
     `tested` is the number of figures that went through that test.
     """
     before, now = old.figures[key], new.figures[key]
-    factor, why = 1 + test.shift / max(median(before.known), 1), ""
+    old_median = max(median(before.known), 1)  # at least 1, because it is a divisor
+    growth_factor = 1 + test.shift / old_median
+    is_about_rejoining = _REJOINS in key
+    why = ""
     if p <= ALPHA and slowdown.matters(before, test):
         word = WORSE if test.shift > 0 else BETTER
-    elif _REJOINS not in key and slowdown.has_doubled(before, now):
-        word, why = WORSE, "every round is slower than before, and the median has doubled"
-    elif _REJOINS not in key and (tail := slowdown.slow_tail(before, now)):
-        word, why = WORSE, f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
-        factor = min(tail) / max(*before.known, 1)
+    elif not is_about_rejoining and slowdown.has_doubled(before, now):
+        word = WORSE
+        why = "every round is slower than before, and the median has doubled"
+    elif not is_about_rejoining and (tail := slowdown.slow_tail(before, now)):
+        word = WORSE
+        why = f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
+        growth_factor = min(tail) / max(*before.known, 1)
+    elif can_tell(len(before.known), len(now.known), tested):
+        word = SAME
     else:
-        word = SAME if can_tell(len(before.known), len(now.known), tested) else TOO_FEW
-    if now.is_in_ms and (other_cause := _other_cause(old, new, key, word, factor)):
+        word = TOO_FEW
+    if now.is_in_ms and (other_cause := _other_cause(old, new, key, word, growth_factor)):
         return UNCLEAR, other_cause
     return word, why
 
@@ -242,21 +274,31 @@ def _hides_slowdown(change: Change, tested: int) -> bool:
     return not can_tell(len(change.old.known), len(change.new.known), max(tested, 1))
 
 
-def _other_cause(old: Snapshot, new: Snapshot, key: str, word: str, factor: float) -> str:
-    """Return what else than the platform may have changed a time by `factor`; empty if nothing has."""
-    if "login" in key.partition("/")[2] and differences.has_other_logins(old, new):
+def _other_cause(old: Snapshot, new: Snapshot, key: str, word: str, growth_factor: float) -> str:
+    """Return a cause outside the platform that may have multiplied a time by `growth_factor`; empty without one."""
+    promise = key.partition("/")[2]
+    if "login" in promise and differences.has_other_logins(old, new):
         return f"logins went through {old.logins_through}, now through {new.logins_through}"
-    if word in (WORSE, BETTER) and (rates := differences.in_rates(old, new)):
-        return rates
-    before, now = (run.experiments.get(new.figures[key].experiment, Experiment("", {})) for run in (old, new))
-    if word == WORSE and before.configured_ms and (now.configured_ms or 0) > before.configured_ms:
-        return ""  # the settings now allow a longer outage, and no machine excuses that
+    if word in (WORSE, BETTER) and (other_rates := differences.in_rates(old, new)):
+        return other_rates
+
+    experiment = new.figures[key].experiment
+    unrecorded = Experiment(title="", answers={})
+    before = old.experiments.get(experiment, unrecorded)
+    now = new.experiments.get(experiment, unrecorded)
+    allows_longer_outage = before.configured_ms and (now.configured_ms or 0) > before.configured_ms
+    if word == WORSE and allows_longer_outage:
+        return ""  # the platform's own settings are the cause, whatever the machine did
     if saturated := slowdown.saturation(before, now):
         return saturated
-    if (slower := slowdown.machine_slowdown(before, now)) is None:
+
+    slower = slowdown.machine_slowdown(before, now)
+    if slower is None:
         return ""
-    explained = slower**slowdown.QUEUEING
-    if (word == WORSE and explained >= factor) or (word == BETTER and explained <= factor):
+    machine_factor = slower**slowdown.QUEUEING
+    explains_rise = word == WORSE and machine_factor >= growth_factor
+    explains_fall = word == BETTER and machine_factor <= growth_factor
+    if explains_rise or explains_fall:
         return f"the machine explains the change: work took {slower:.2f} times as long in the new run"
     return ""
 
@@ -266,8 +308,9 @@ def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change
     ran = new.judged_experiments
     is_whole = not partial and not _left_out(old, new)
 
-    def is_due(figure: Figure) -> bool:
-        if not figure.rounds:  # a test
+    def should_have_run(figure: Figure) -> bool:
+        is_test = not figure.rounds
+        if is_test:
             return is_whole or figure.experiment in ran
         # A promise about time may need a second experiment, such as a crash, which a partial run may lack.
         return old.has_current_promises and figure.experiment in ran and (is_whole or figure.about_data)
@@ -275,7 +318,7 @@ def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change
     return {
         key: Change(key, WORSE, figure, None, "it passed before, and did not run now")
         for key, figure in old.figures.items()
-        if figure.verdict == PASS and key not in new.figures and is_due(figure)
+        if figure.verdict == PASS and key not in new.figures and should_have_run(figure)
     }
 
 
@@ -291,13 +334,14 @@ def _lost_rules(old: Snapshot, new: Snapshot) -> Iterator[Change]:
 
 
 def _collapsed_capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
-    """Yield a collapse of the capacity. It lowers a load such as `35%`, so no other figure would show it."""
+    """Yield a change if the capacity has collapsed. A load such as `35%` falls with it, so the times would not rise."""
     if not old.capacity or not new.capacity or new.capacity > COLLAPSED * old.capacity:
         return
-    before, now = (_figure_of_run("Requests a second without a fault", each) for each in (old.capacity, new.capacity))
-    old_paces, new_paces = ([each.pace for each in run.experiments.values() if each.pace] for run in (old, new))
-    slower = median(new_paces) / median(old_paces) if old_paces and new_paces else 1
-    if new.capacity * slower > COLLAPSED * old.capacity:
+    before = _figure_of_run("Requests a second without a fault", old.capacity)
+    now = _figure_of_run("Requests a second without a fault", new.capacity)
+    slower = slowdown.slowdown_of_run(old, new)
+    capacity_on_old_machine = new.capacity * slower
+    if capacity_on_old_machine > COLLAPSED * old.capacity:
         why = f"it fell, but work took {slower:.2f} times as long in the new run"
         yield Change("capacity", UNCLEAR, before, now, why)
     else:

@@ -1,4 +1,9 @@
-"""Finds how two runs were set up differently: in versions, settings, load, machine and the promises' bounds."""
+"""Finds how two runs were set up differently: in versions, settings, load, machine and the promises' bounds.
+
+`comparison` uses this to refuse unlike runs, and to show the user what may explain a change. A `Snapshot` describes one
+run. Its `values` are the platform's configuration by dotted name, as in a Helm chart, and its `live_settings` are what
+the running servers reported. Its `subject` is the tested version, and its `load` has the clients' rates.
+"""
 
 from __future__ import annotations
 
@@ -33,14 +38,17 @@ def in_set_up(old: Snapshot, new: Snapshot) -> Iterator[Difference]:
         yield Difference("logins through", old.logins_through, new.logins_through)
     for name in other_rates(old.load, new.load):
         yield Difference(f"rate: {name}", old.load[name], new.load[name])
-    shared = old.live_settings.keys() & new.live_settings.keys()  # a run reads only those of its victims
-    old_live, new_live = ({name: run.live_settings[name] for name in shared} for run in (old, new))
+    # A run reads only the settings of the servers that its faults hit, so a missing one is no difference.
+    in_both = old.live_settings.keys() & new.live_settings.keys()
+    old_live = {name: old.live_settings[name] for name in in_both}
+    new_live = {name: new.live_settings[name] for name in in_both}
     yield from _in_mappings("live setting ", old_live, new_live)
     yield from _in_mappings("machine: ", old.machine, new.machine)
     yield from _in_mappings("value ", old.chosen_values, new.chosen_values)
 
 
 def _in_mappings(prefix: str, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[Difference]:
+    """Yield the entries that differ. Secrets are masked in stored runs, so only their visible parts are compared."""
     for name in sorted({*old, *new}):
         if not (name in old and name in new and may_be_same(old[name], new[name])):
             yield Difference(prefix + name, old.get(name, UNSET), new.get(name, UNSET))
@@ -56,7 +64,8 @@ def in_rates(old: Snapshot, new: Snapshot) -> str:
     """Say how the clients' load differed; empty if it did not."""
     if not (names := other_rates(old.load, new.load)):
         return ""
-    return f"the runs had different rates ({names[0]}: {old.load[names[0]]}, now {new.load[names[0]]})"
+    first = names[0]
+    return f"the runs had different rates ({first}: {old.load[first]}, now {new.load[first]})"
 
 
 def in_servers(old: Snapshot, new: Snapshot) -> str:
@@ -64,7 +73,8 @@ def in_servers(old: Snapshot, new: Snapshot) -> str:
     deciding = [name for name in old.values if name.rpartition(".")[2] in _DECIDE_SERVERS and name in new.values]
     if not (changed := [name for name in deciding if old.values[name] != new.values[name]]):
         return ""
-    first, more = changed[0], f", and {len(changed) - 1} more" if len(changed) > 1 else ""
+    first = changed[0]
+    more = f", and {len(changed) - 1} more" if len(changed) > 1 else ""
     return f"the platforms have different servers ({first} was {old.values[first]}, now {new.values[first]}{more})"
 
 

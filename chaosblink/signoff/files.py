@@ -31,7 +31,7 @@ LITTER = re.compile(
 )
 """Names of files that tools leave in a folder, and that no report reads."""
 ARCHIVE_LITTER = re.compile(r"__MACOSX(/(?!round-).*)?")
-"""The folders in which macOS zips its `._` files; `round-` directly below would be judged as a round."""
+"""The folders in which macOS zips its `._` files, except `__MACOSX/round-*`: a report would take that for a round."""
 
 
 class FileChange(NamedTuple):
@@ -64,7 +64,8 @@ def digest_with_lf(path: Path) -> str:
 
 def digests(run: Path) -> dict[str, str]:
     """Return the digest of everything in a folder except the signature's own two files."""
-    by_name, folders = {}, [run]
+    by_name = {}
+    folders = [run]
     try:
         while folders:
             for path in folders.pop().iterdir():
@@ -92,27 +93,35 @@ def is_litter(name: str, its_digest: str) -> bool:
 
 
 def differences(run: Path, signed: Mapping[str, str], signed_with_lf: Mapping[str, str]) -> list[FileChange]:
-    """List how each path differs from its signed digest. Archives often drop empty folders, so those may be missing."""
-    present, changes = digests(run), []
+    """List how each path differs from its signed digest. Archives often drop empty folders, so those may be missing.
+
+    `signed_with_lf` is what `digests_with_lf` returned when the run was signed.
+    """
+    present = digests(run)
     missing = {name: signed[name] for name in signed if name not in present}
-    respelt = {_composed(name): name for name in missing}
-    for name, now in present.items():
-        signed_name = name if name in signed else respelt.pop(_composed(name), name)
+    # A file that seems to be missing may be present under another Unicode spelling of its name.
+    missing_by_spelling = {_composed(name): name for name in missing}
+    changes = []
+    for name, digest_now in present.items():
+        signed_name = name if name in signed else missing_by_spelling.pop(_composed(name), name)
         missing.pop(signed_name, None)
-        before = signed.get(signed_name)
-        if now == before:
+        signed_digest = signed.get(signed_name)
+        if digest_now == signed_digest:
             continue
-        if is_litter(name, now):
+        is_regular = digest_now not in (FOLDER, SPECIAL)
+        if is_litter(name, digest_now):
             what = IGNORED
-        elif before is None:
+        elif signed_digest is None:
             what = ADDED
-        elif now not in (FOLDER, SPECIAL) and digest_with_lf(run / name) == signed_with_lf.get(signed_name, before):
+        elif is_regular and digest_with_lf(run / name) == signed_with_lf.get(signed_name, signed_digest):
             what = LINE_ENDS
         else:
             what = CHANGED
         changes.append(FileChange(what, name))
-    removed = [name for name, before in missing.items() if before != FOLDER and not is_litter(name, before)]
-    return changes + [FileChange(REMOVED, name) for name in removed]
+    for name, signed_digest in missing.items():
+        if signed_digest != FOLDER and not is_litter(name, signed_digest):
+            changes.append(FileChange(REMOVED, name))
+    return changes
 
 
 def _composed(name: str) -> str:

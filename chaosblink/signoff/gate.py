@@ -1,7 +1,10 @@
 """The stricter comparison of a gate, which is a run that CI repeats every night (`run --gate`, or `make nightly`).
 
-A gate holds each run against the last one that passed, and must not pass if it could have missed a regression. It also
-holds it against its first run, because many small rises add up to a drift. These rules read no file.
+A gate compares each run with its baseline, the last run that passed, and must not pass if it could have missed a
+regression. It also compares it with its first run, because many small rises add up to a drift.
+
+A `Snapshot` holds a run's figures. A `Figure` is one measurement in each round (repetition) of an experiment; lower is
+better. A verdict in NO_FIGURE means that it could not be measured. These rules read no file.
 """
 
 from __future__ import annotations
@@ -20,40 +23,52 @@ _DRIFT_ALPHA = 0.005
 
 
 def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: bool, partial: bool = False) -> Comparison:
-    """Compare two runs, so that every way of missing a regression makes a change `not comparable`.
+    """Compare two runs, so that every way of missing a regression makes a change `not comparable` (UNCLEAR).
 
-    `known` names the new run's known failures. Runs that are not `timed` have too few rounds on purpose, and a
-    `partial` one leaves out experiments on purpose.
+    `known` has the keys of the failures that the user accepts with `--known`. Runs that are not `timed` have too few
+    rounds on purpose, and a `partial` one leaves out experiments on purpose.
     """
     plain = compare(old, new, partial)
-    changes = [Change("rates", UNCLEAR, None, None, plain.other_rates)] if timed and plain.other_rates else []
-    left_out = [] if partial else plain.left_out
+    changes = []
+    if timed and plain.other_rates:
+        changes.append(Change("rates", UNCLEAR, old=None, new=None, why=plain.other_rates))
+    missing_experiments = [] if partial else plain.left_out
     for change in plain.changes:
-        # A baseline was accepted as it is. If its gaps were obstacles, no run could ever replace it.
-        accepted_gap = change.old and change.old.verdict in NO_FIGURE
-        known_gap = change.new and change.new.verdict in NO_FIGURE and change.key in known
-        is_excused = accepted_gap or known_gap or (change.ranked and not timed)
-        if change.old and change.old.experiment in left_out:
+        if change.old and change.old.experiment in missing_experiments:
             changes.append(replace(change, word=UNCLEAR, why="the new run lacks its experiment"))
         elif change.word == TOO_FEW and timed:
             changes.append(replace(change, word=UNCLEAR, why=f"it takes {plain.needed} rounds in each run"))
-        elif change.word != UNCLEAR or not is_excused:
+        elif not _is_accepted_gap(change, known, timed):
             changes.append(change)
     return replace(plain, changes=changes)
+
+
+def _is_accepted_gap(change: Change, known: Collection[str], timed: bool) -> bool:
+    """Return whether a figure cannot be compared, for a reason that must not stop the gate."""
+    if change.word != UNCLEAR:
+        return False
+    # If a figure that the baseline lacks stopped the gate, no run could ever pass and replace that baseline.
+    if change.old and change.old.verdict in NO_FIGURE:
+        return True
+    if change.new and change.new.verdict in NO_FIGURE and change.key in known:
+        return True
+    had_rank_test = change.ranked is not None
+    return had_rank_test and not timed
 
 
 def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
     """Return the figures that have grown clearly worse since the `first` baseline, in steps too small to notice.
 
-    The rounds of the `last` baseline count as new ones too, because six rounds cannot reach so small a p.
+    The rounds of the `last` baseline count as new ones too: the six rounds of one run cannot reach _DRIFT_ALPHA.
     """
-    both = {
-        key: replace(figure, rounds=[*before.rounds, *figure.rounds])
-        for key, figure in new.figures.items()
-        if (before := last.figures.get(key)) and (before.unit, before.counts_held) == (figure.unit, figure.counts_held)
-    }
-    whole = compare(first, replace(new, figures=both), partial=True)
-    return replace(whole, changes=[*filter(_has_drifted, whole.of(WORSE))])
+    pooled = {}
+    for key, figure in new.figures.items():
+        before = last.figures.get(key)
+        if before and before.unit == figure.unit and before.counts_held == figure.counts_held:
+            pooled[key] = replace(figure, rounds=[*before.rounds, *figure.rounds])
+    since_first = compare(first, replace(new, figures=pooled), partial=True)
+    drifted = [change for change in since_first.of(WORSE) if _has_drifted(change)]
+    return replace(since_first, changes=drifted)
 
 
 def _has_drifted(change: Change) -> bool:
@@ -65,11 +80,11 @@ def _has_drifted(change: Change) -> bool:
 def with_new_figures(first: Snapshot, new: Snapshot) -> Snapshot:
     """Return the first baseline with the figures that it lacks, so that those cannot drift either.
 
-    An outage that the new run measures in another way starts anew too.
+    An old figure is replaced if it has no values, or if only one of the runs counts delayed requests as an outage.
     """
-    measured = {
-        key: figure
-        for key, figure in first.figures.items()
-        if figure.known and figure.counts_held == new.figures.get(key, figure).counts_held
-    }
-    return replace(first, figures=new.figures | measured, experiments=new.experiments | first.experiments)
+    kept = {}
+    for key, figure in first.figures.items():
+        is_measured_alike = key not in new.figures or new.figures[key].counts_held == figure.counts_held
+        if figure.known and is_measured_alike:
+            kept[key] = figure
+    return replace(first, figures=new.figures | kept, experiments=new.experiments | first.experiments)

@@ -20,14 +20,15 @@ MOST_BYTES = 65536
 """The most bytes that are read to tell what kind of file a key is."""
 OTHER_FORMATS = {
     rb"PuTTY-User-Key-File": "it is in PuTTY's format: convert it with `puttygen KEY.ppk -O private-openssh -o KEY`",
+    # The bytes are the first ones of binary OpenPGP key packets.
     rb"BEGIN PGP |\A[\x94\x95\x98\x99\xc5\xc6]": "it is a GPG key: use an SSH key, or make one with `ssh-keygen`",
     rb"BEGIN SSH2 PUBLIC KEY": "it is in the SSH2 format: convert it with `ssh-keygen -i -f KEY`",
     rb"BEGIN (RSA )?PUBLIC KEY": "it is a public key in PEM format: name the private key",
     rb"\A-----BEGIN CERTIFICATE": "it is an X.509 certificate: use an SSH key, or make one with `ssh-keygen`",
 }
 """Why ssh-keygen cannot use a file, by a pattern in it."""
-OLD_PRIVATE = re.compile(rb"-----BEGIN (RSA |EC |DSA |ENCRYPTED )?PRIVATE KEY")
-"""Unlike OpenSSH's own format, PEM has no public part that ssh-keygen would sign with."""
+PEM_PRIVATE_KEY = re.compile(rb"-----BEGIN (RSA |EC |DSA |ENCRYPTED )?PRIVATE KEY")
+"""Matches a private key in PEM format. ssh-keygen signs with such a key only if its .pub file lies beside it."""
 
 
 def usual_key() -> Path:
@@ -46,10 +47,12 @@ def describe(key: Path) -> tuple[str, str]:
     done = ssh_keygen("-l", "-f", str(key.absolute()))
     if done.returncode:
         raise PlatformError(f"{key} is not a usable SSH key: {_defect(key) or 'name another with --key'}")
+    # Its first line looks like `256 SHA256:... ann@example.org (ED25519)`.
     _bits, fingerprint, *words, _kind = done.stdout.decode(errors="replace").split("\n")[0].split()
     comment = " ".join(words)
     # for a key without a comment, ssh-keygen and ssh-agent give the path of its file
-    return fingerprint, "" if comment == "no comment" or comment.startswith("/") else comment
+    has_no_comment = comment == "no comment" or comment.startswith("/")
+    return fingerprint, "" if has_no_comment else comment
 
 
 def sign(file: Path, key: Path) -> None:
@@ -73,7 +76,7 @@ def ssh_keygen(*arguments: str, stdin: bytes | None = None) -> subprocess.Comple
 
 def _with_public_file(key: Path, scratch: Path) -> Path:
     """Return the key or, for a PEM key without a .pub file, a link to it that has one."""
-    if Path(f"{key}.pub").exists() or not OLD_PRIVATE.search(_first_bytes(key)):
+    if Path(f"{key}.pub").exists() or not PEM_PRIVATE_KEY.search(_first_bytes(key)):
         return key
     (scratch / "key.pub").write_bytes(ssh_keygen("-y", "-P", "", "-f", str(key)).stdout)
     (scratch / "key").symlink_to(key)
@@ -82,7 +85,9 @@ def _with_public_file(key: Path, scratch: Path) -> Path:
 
 def _failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the cause of a failed signature, and the next step."""
-    complaint = done.stderr.decode(errors="replace").strip().rpartition("\n")[2].rstrip(".")
+    last_line = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+    complaint = last_line.rstrip(".")
+    # The user may have named the public key or the certificate, which lie beside the private key.
     private = key.with_name(re.sub(r"(-cert)?\.pub$", "", key.name) or key.name)
     if "passphrase" in complaint:
         return "its passphrase is wrong or was not given: sign in a terminal, or add the key to ssh-agent (`ssh-add`)"
@@ -106,13 +111,14 @@ def _defect(key: Path) -> str:
         return f"{key} begins with a byte order mark: save it as UTF-8 without one"
     if b"PRIVATE KEY" not in content:
         return ""
-    if (mode := key.stat().st_mode & 0o777) & 0o077:
+    mode = key.stat().st_mode & 0o777
+    if mode & 0o077:
         return f"the permissions {mode:o} leave the private key open to other users: run `chmod 600 {key}`"
     if b"\r\n" in content:
         return f"{key} has Windows line ends (CRLF): save it with LF"
     if not content.endswith(b"\n") or content.count(b"\n") < 3:
         return f"{key} lacks a line end, as a key pasted into a variable often does: end every line, also the last"
-    if OLD_PRIVATE.search(content) and b"ENCRYPTED" in content and not Path(f"{key}.pub").exists():
+    if PEM_PRIVATE_KEY.search(content) and b"ENCRYPTED" in content and not Path(f"{key}.pub").exists():
         return f"a PEM key with a passphrase needs its public file: run `ssh-keygen -y -f {key} >{key}.pub`"
     return ""
 

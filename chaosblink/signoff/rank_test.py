@@ -1,4 +1,8 @@
-"""The Mann-Whitney rank test, exact for few rounds and for ties, with effect sizes and Holm's correction."""
+"""The Mann-Whitney rank test, exact for few rounds and for ties, with effect sizes and Holm's correction.
+
+`comparison` uses it to tell a regression from chance. A figure is one measurement, such as an outage, and it has one
+value for each round (repetition) of an experiment.
+"""
 
 from __future__ import annotations
 
@@ -33,44 +37,59 @@ def rank_test(old: Sequence[float], new: Sequence[float]) -> Ranked:
     """Test whether the new values tend to be greater or less than the old ones; neither may be empty."""
     if len(new) > len(old):  # counting is quicker for the smaller group
         swapped = rank_test(new, old)
-        return Ranked(swapped.p_less, swapped.p_greater, 0 - swapped.delta, 0 - swapped.shift)
+        # `0 - x` keeps a zero positive, whereas `-x` would be printed as -0.
+        return Ranked(
+            p_greater=swapped.p_less, p_less=swapped.p_greater, delta=0 - swapped.delta, shift=0 - swapped.shift
+        )
     pooled = sorted([*old, *new])
-    # Twice the mid-rank, which is a whole number even for ties.
-    rank = {value: bisect_left(pooled, value) + bisect_right(pooled, value) for value in pooled}
-    ranks, observed = tuple(rank[value] for value in pooled), sum(rank[value] for value in new)
+    # Tied values share their mean rank. Doubling it keeps it a whole number, and an offset does not change p.
+    rank_of = {value: bisect_left(pooled, value) + bisect_right(pooled, value) for value in pooled}
+    ranks = tuple(rank_of[value] for value in pooled)
+    new_rank_sum = sum(rank_of[value] for value in new)
     differences = [after - before for before in old for after in new]
-    if len(differences) <= EXACT_PAIRS or len(rank) == 1:
-        sums = _sums(ranks, len(new))
-        greater = sum(ways for total, ways in sums.items() if total >= observed) / sums.total()
-        less = sum(ways for total, ways in sums.items() if total <= observed) / sums.total()
+    all_are_equal = len(rank_of) == 1  # the normal approximation would have no variance
+    if len(differences) <= EXACT_PAIRS or all_are_equal:
+        sums = _count_rank_sums(ranks, len(new))
+        p_greater = sum(ways for total, ways in sums.items() if total >= new_rank_sum) / sums.total()
+        p_less = sum(ways for total, ways in sums.items() if total <= new_rank_sum) / sums.total()
     else:
-        normal = NormalDist(len(new) * mean(ranks), sqrt(variance(ranks) * len(differences) / len(ranks)))
-        greater, less = 1 - normal.cdf(observed - 1), normal.cdf(observed + 1)
-    signs = [1 if each > 0 else -1 if each < 0 else 0 for each in differences]
-    return Ranked(greater, less, mean(signs), median(differences))
+        expected_sum = len(new) * mean(ranks)
+        variance_of_sum = variance(ranks) * len(differences) / len(ranks)
+        normal = NormalDist(expected_sum, sqrt(variance_of_sum))
+        # The continuity correction is half a rank, which is 1 in doubled ranks.
+        p_greater = 1 - normal.cdf(new_rank_sum - 1)
+        p_less = normal.cdf(new_rank_sum + 1)
+    signs = [(difference > 0) - (difference < 0) for difference in differences]
+    return Ranked(p_greater, p_less, delta=mean(signs), shift=median(differences))
 
 
 @lru_cache(maxsize=16)
-def _sums(ranks: tuple[int, ...], drawn: int) -> Counter[int]:
+def _count_rank_sums(ranks: tuple[int, ...], drawn: int) -> Counter[int]:
     """Count the ways in which `drawn` of the ranks give each sum."""
+    # ways[size][total] counts the choices of `size` ranks, among those seen so far, that add up to `total`.
     ways = [Counter({0: 1}), *(Counter[int]() for _ in range(drawn))]
     for rank in ranks:
-        for size in range(drawn, 0, -1):
+        for size in range(drawn, 0, -1):  # downwards, so that no choice has this rank twice
             ways[size].update({total + rank: number for total, number in ways[size - 1].items()})
     return ways[drawn]
 
 
 def holm(p_values: Mapping[str, float]) -> dict[str, float]:
     """Return the p-values corrected for their number; this is valid however the figures depend on each other."""
-    corrected, highest = {}, 0.0
-    for position, name in enumerate(sorted(p_values, key=p_values.__getitem__)):
-        highest = corrected[name] = min(1.0, max(highest, (len(p_values) - position) * p_values[name]))
+    corrected = {}
+    highest = 0.0  # no corrected value may be below that of a smaller p
+    for position, name in enumerate(sorted(p_values, key=lambda name: p_values[name])):
+        remaining_tests = len(p_values) - position
+        highest = min(1.0, max(highest, remaining_tests * p_values[name]))
+        corrected[name] = highest
     return corrected
 
 
 def can_tell(old_rounds: int, new_rounds: int, figures: int) -> bool:
     """Return whether one of so many figures would be found worse if all its new rounds were above all old ones."""
-    return figures / comb(old_rounds + new_rounds, new_rounds) <= ALPHA
+    orderings = comb(old_rounds + new_rounds, new_rounds)
+    smallest_corrected_p = figures / orderings
+    return smallest_corrected_p <= ALPHA
 
 
 def rounds_needed(figures: int) -> int:

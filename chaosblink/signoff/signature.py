@@ -1,7 +1,9 @@
 """Signs a release decision together with the digests of a run's files, and verifies that signature later.
 
-The `Statement` is stored as signoff.json, and `ssh-keygen -Y` signs that file. A night is a folder with several runs
-and one signature for all of them.
+The `Statement` is stored as signoff.json, and `ssh-keygen -Y` signs that file. A run is a folder with the results of
+chaos experiments. A night is a folder with several runs and one signature for all of them. A promise is a bound that
+the platform must keep, and a waiver accepts a broken one until a date. A run's figures (figures.json) are all that a
+later run needs to use it as its baseline.
 """
 
 from __future__ import annotations
@@ -9,7 +11,7 @@ from __future__ import annotations
 import os
 import tempfile
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
@@ -32,8 +34,9 @@ class SignedScope:
 
     experiments: list[str]
     not_run: dict[str, list[str]]
-    """Each reason, with the `experiment/promise` keys that it applies to. So has `not_timed`."""
+    """The `experiment/promise` keys that were skipped, by reason."""
     not_timed: dict[str, list[str]]
+    """The keys whose time could not be judged on so slow a machine, by reason."""
     subject: str = ""
     """The commit or version that was tested. Earlier releases recorded neither this nor the following."""
     tool: str = ""
@@ -41,6 +44,7 @@ class SignedScope:
     rounds: dict[str, int] = field(default_factory=dict)
     """How many planned rounds of each experiment came to their end."""
     loads: dict[str, str] = field(default_factory=dict)
+    """Each experiment's load, in words."""
     warnings: list[str] = field(default_factory=list)
     unproven_loads: list[str] = field(default_factory=list)
     """The experiments whose recording does not show that their load was sent."""
@@ -53,10 +57,6 @@ class SignedScope:
     images: dict[str, list[str]] = field(default_factory=dict)
     """The digests of each of its images that ran."""
 
-    def rate(self, experiment: str) -> float:
-        """Return the requests a second in an experiment's lightest round. Early releases signed only the words."""
-        return self.rates[experiment] if experiment in self.rates else rate_in(self.loads[experiment])
-
 
 @dataclass(frozen=True, slots=True)
 class Decision:
@@ -65,6 +65,7 @@ class Decision:
     by: str
     key: str
     wall: str
+    """When it was signed, in ISO 8601."""
     accepted: bool
     waivers: list[Waiver]
     note: str = ""
@@ -110,7 +111,8 @@ def is_night(folder: Path) -> bool:
 
 def sealed(run: Path) -> Path | None:
     """Return the folder whose signature covers this one: itself, or a night around it."""
-    return next(filter(is_signed, (run, *filter(is_night, run.resolve().parents))), None)
+    nights = [parent for parent in run.resolve().parents if is_night(parent)]
+    return next((folder for folder in (run, *nights) if is_signed(folder)), None)
 
 
 def check_unsigned(run: Path) -> None:
@@ -125,10 +127,14 @@ def differences(run: Path, statement: Statement) -> list[FileChange]:
 
 
 def beyond_baseline(statement: Statement, changes: list[FileChange]) -> set[FileChange]:
-    """Return the removals that reduce a run to its figures and its signature; none if more of the run is left."""
+    """Return the removed files if the user has kept only the figures and the signature, to serve as a baseline.
+
+    If any other signed file is left, the run is damaged and not reduced on purpose, so the result is empty.
+    """
     signed = {name for name, each in statement.files.items() if each != FOLDER and not files.is_litter(name, each)}
     removals = {FileChange(files.REMOVED, name) for name in signed - {FIGURES}}
-    return removals if FIGURES in signed and removals <= {*changes} else set()
+    only_figures_are_left = FIGURES in signed and removals <= set(changes)
+    return removals if only_figures_are_left else set()
 
 
 def check_figures(folder: Path, statement: Statement, name: str = FIGURES) -> None:
@@ -173,8 +179,8 @@ def checked(run: Path, signers: Signers | None) -> Verified:
     """Check a signature and, with `signers`, that they allow its key; NotVerified if either fails."""
     if signers and signers.path.resolve().is_relative_to(run.resolve()):
         raise PlatformError(f"{signers.path} is part of the run, so it proves nothing: use your own list of signers")
-    signed = _signed(run)
-    statement = snapshot.read(run / STATEMENT, Statement)
+    signed = _check_signature(run)
+    statement = _upgraded(snapshot.read(run / STATEMENT, Statement))
     if signed.key != statement.decision.key:
         raise NotVerified(f"{run / STATEMENT} was not signed with the key that it names")
     if not signers:
@@ -185,6 +191,16 @@ def checked(run: Path, signers: Signers | None) -> Verified:
     return Verified(statement, key_has_expired=bool(signers.refusal(signed, by, time.time())))
 
 
+def _upgraded(statement: Statement) -> Statement:
+    """Return a stored statement in today's shape. Early releases signed each experiment's load only in words."""
+    scope = statement.decision.scope
+    if not scope:
+        return statement
+    parsed_rates = {name: rate_in(words) for name, words in scope.loads.items() if name not in scope.rates}
+    scope = replace(scope, rates=scope.rates | parsed_rates)
+    return replace(statement, decision=replace(statement.decision, scope=scope))
+
+
 def _signing_time(run: Path, statement: Statement) -> float:
     """Return the time that the signer claims, but none before the run began or after the present."""
     claimed = started(statement.decision.wall) or time.time()
@@ -193,15 +209,17 @@ def _signing_time(run: Path, statement: Statement) -> float:
     return min(max(claimed, began), time.time())
 
 
-def _signed(run: Path) -> Signed:
-    """Return the statement's bytes as they were signed, before git on Windows gave both files other line ends."""
+def _check_signature(run: Path) -> Signed:
+    """Check that the signature fits the statement, whoever made it; NotVerified with the likely cause if not."""
+    # Git on Windows may have changed the line ends of both files since they were signed.
     content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
     with tempfile.NamedTemporaryFile(prefix="chaosblink-verify-") as copy:
         Path(copy.name).write_bytes(signature)
         done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, stdin=content)
     if not done.returncode:
+        # It prints: Good "chaosblink" signature with ED25519 key SHA256:...
         *_, key_type, _, key = done.stdout.decode().split()
-        return Signed(content, signature, key, key_type.endswith("-CERT"))
+        return Signed(content, signature, key, certificate=key_type.endswith("-CERT"))
     if b"\n<<<<<<< " in b"\n" + content + b"\n" + signature:
         cause = "git's conflict marks are in one of them; take all files from one side of the merge"
     elif b"namespace" in done.stderr:

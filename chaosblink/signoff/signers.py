@@ -26,7 +26,9 @@ KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
 """Matches a public key in a line; the group is its Base64."""
 OPTION = r'(?:"[^"]*"|[^\s"])+'
 """Matches one field before the key. Only quotes let it contain spaces."""
-STEPS = {
+_STARTS_WITH_OPTION = re.compile(r'[\w,-]+="|(no-[\w-]+|restrict)(,|$)')
+"""Matches a field with options of authorized_keys, such as `from="..."`, `no-pty` or `restrict`."""
+REMEDIES = {
     "namespace": f'add {NAMESPACE} to its namespaces, without spaces, as in namespaces="git,{NAMESPACE}"',
     "not yet valid": "the run was signed before that",
     "expired": "sign a copy with a current key",
@@ -80,39 +82,42 @@ class Signers:
             allowed.write_bytes(b"".join(line + b"\n" for line in self.lines))
             signature.write_bytes(signed.signature)
             files = ("-s", str(signature), "-f", str(allowed), *revoked)
-            verify = ("-Y", "verify", "-n", NAMESPACE, *files, "-I", by, "-O")
-            done = ssh_keygen(
-                *verify, time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at)), stdin=signed.content
-            )
+            verify = ("-Y", "verify", "-n", NAMESPACE, *files, "-I", by)
+            utc = time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at))
+            done = ssh_keygen(*verify, "-O", utc, stdin=signed.content)
             if b'Invalid "verify-time"' in done.stderr:  # before 9.1, OpenSSH takes only local times
                 local = time.strftime("verify-time=%Y%m%d%H%M%S", time.localtime(at))
-                done = ssh_keygen(*verify, local, stdin=signed.content)
+                done = ssh_keygen(*verify, "-O", local, stdin=signed.content)
         if not done.returncode:
             return ""
-        if self.revoked and not replace(self, revoked=None).refusal(signed, by, at):
+        is_only_revoked = self.revoked and not replace(self, revoked=None).refusal(signed, by, at)
+        if is_only_revoked:
             return f"{self.revoked} revokes the key {signed.key}"
+        # ssh-keygen reports a line of the file as `PATH:NUMBER: complaint`.
         complaints = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
         cause = self._cause(signed, {int(number): complaint for number, complaint in complaints})
         return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
 
     def _cause(self, signed: Signed, complaints: dict[int, str]) -> str:
-        """Return the likeliest cause; ssh-keygen complains, by line, only where the signer's name matches."""
-        every = enumerate((line.decode(errors="replace").strip() for line in self.lines), 1)
-        lines = {number: line for number, line in every if line and not line.startswith("#")}
-        listed = [number for number, line in lines.items() if _fingerprint(line) == signed.key]
+        """Return the likeliest cause of a refusal. `complaints` has ssh-keygen's messages by line number."""
+        decoded = [line.decode(errors="replace").strip() for line in self.lines]
+        lines = {number: line for number, line in enumerate(decoded, 1) if line and not line.startswith("#")}
+        with_key = [number for number, line in lines.items() if _fingerprint(line) == signed.key]
         authorities = [number for number, line in lines.items() if "cert-authority" in line.lower()]
-        if listed and not complaints.keys() & listed:
+        # ssh-keygen complains only about lines with the signer's name. Silence about the key's line means another name.
+        if with_key and not complaints.keys() & with_key:
             if not signed.certificate:
-                return f"line {listed[0]} {_misnamed(lines[listed[0]])}"
+                return f"line {with_key[0]} {_misnamed(lines[with_key[0]])}"
             if not authorities:
-                return f"line {listed[0]} has the plain key, but a certificate signed: list its cert-authority"
+                return f"line {with_key[0]} has the plain key, but a certificate signed: list its cert-authority"
         if complaints:
-            number = max(complaints, key=lambda number: (number in listed, number in authorities))
+            # Prefer a line with the key, and then one with a certificate authority.
+            number = max(complaints, key=lambda number: (number in with_key, number in authorities))
             complaint = complaints[number]
-            step = next((step for words, step in STEPS.items() if words in complaint), "")
+            remedy = next((remedy for words, remedy in REMEDIES.items() if words in complaint), "")
             if complaint == "invalid key":
-                step = "keep the key on one line, and join options with commas"
-            return f"line {number}: {complaint}; {step}" if step else f"line {number}: {complaint}"
+                remedy = "keep the key on one line, and join options with commas"
+            return f"line {number}: {complaint}; {remedy}" if remedy else f"line {number}: {complaint}"
         if signed.certificate:
             return "a certificate signed, and no line names its cert-authority for this signer"
         if authorities:
@@ -144,9 +149,10 @@ def _git_path(setting: str) -> Path | None:
 def _misnamed(line: str) -> str:
     """Say what a line that has the signer's key has in place of the signer's name."""
     fields = re.findall(OPTION, KEY.split(line)[0])
-    if not fields or re.match(r'[\w,-]+="|(no-[\w-]+|restrict)(,|$)', fields[0]):
+    if not fields or _STARTS_WITH_OPTION.match(fields[0]):
         return "has the key without a name, as authorized_keys does: begin it with the name, followed by the key"
-    if len(fields) > 1 and not re.search(r"=|^cert-authority$", fields[1], re.IGNORECASE):
+    second_is_no_option = len(fields) > 1 and not re.search(r"=|^cert-authority$", fields[1], re.IGNORECASE)
+    if second_is_no_option:
         return "has a space in its names: separate names with commas alone, and put a name with spaces in double quotes"
     return f"has the key for {fields[0]}: add the signer's name there, or sign a copy with --by"
 

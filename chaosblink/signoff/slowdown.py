@@ -1,6 +1,8 @@
-"""The rules, beside the rank test, by which a comparison calls a time worse or blames the machine for it.
+"""The rules, beside the rank test, by which `comparison` calls a time worse or blames the machine for it.
 
-A `Figure` holds one promise's value in every round of a run. An `Experiment` holds the machine's state in that run.
+A round is one repetition of an experiment. A `Figure` holds one measurement, such as an outage, in every round;
+`known` lists the values that could be measured. An `Experiment` holds the machine's state in that run: `pace` is how
+long a fixed piece of work took, and `others` is the share of the machine that other programs used.
 """
 
 from __future__ import annotations
@@ -8,11 +10,11 @@ from __future__ import annotations
 from math import comb
 from statistics import median
 
-from chaosblink.recording.snapshot import Experiment, Figure
+from chaosblink.recording.snapshot import Experiment, Figure, Snapshot
 from chaosblink.signoff.rank_test import Ranked
 
 LEAST_SHARE, LEAST_MS = 0.1, 250.0
-"""A change counts from 10 % of the old median and, for times, from 250 ms: the interval of the stock clients."""
+"""A change counts from 10 % of the old median and, for times, from 250 ms, which is how often some clients write."""
 ROUNDS_FOR_DOUBLING = 3
 """With this many rounds in each run, a time that has doubled is worse even without the rank test."""
 QUEUEING = 2
@@ -35,8 +37,10 @@ def has_doubled(old: Figure, new: Figure) -> bool:
     """Return whether every new round is slower than every old one, and the median has doubled."""
     if not new.is_time or min(len(old.known), len(new.known)) < ROUNDS_FOR_DOUBLING:
         return False
-    worst = max(old.known)
-    return min(new.known) > worst and median(new.known) > max(2 * median(old.known), worst + _CLEAR_RISE_MS)
+    worst_old = max(old.known)
+    all_are_slower = min(new.known) > worst_old
+    clearly_doubled = max(2 * median(old.known), worst_old + _CLEAR_RISE_MS)
+    return all_are_slower and median(new.known) > clearly_doubled
 
 
 def slow_tail(old: Figure, new: Figure) -> list[float]:
@@ -44,12 +48,19 @@ def slow_tail(old: Figure, new: Figure) -> list[float]:
 
     The rank test misses them, because it ignores by how much a round is slower.
     """
-    worst = max(old.known)
-    slow = [ms for ms in new.known if ms > max(2 * worst, worst + _CLEAR_RISE_MS)]
-    usual = median([ms for ms in new.known if ms not in slow] or [0])
-    slow = [ms for ms in slow if ms > 2 * usual]  # or else the old run may just have been lucky
-    chance = comb(len(new.known), len(slow)) / comb(len(old.known) + len(new.known), len(slow))
-    return slow if new.is_in_ms and len(slow) >= _TAIL_ROUNDS and chance <= _TAIL_CHANCE else []
+    worst_old = max(old.known)
+    threshold = max(2 * worst_old, worst_old + _CLEAR_RISE_MS)
+    above = [ms for ms in new.known if ms > threshold]
+    rest = [ms for ms in new.known if ms not in above]
+    usual = median(rest) if rest else 0
+    # The old run may just have been lucky, so a round must also stand out among the new ones.
+    tail = [ms for ms in above if ms > 2 * usual]
+
+    # The chance that the slowest rounds of two equal platforms all fall into the new run.
+    all_rounds = len(old.known) + len(new.known)
+    chance = comb(len(new.known), len(tail)) / comb(all_rounds, len(tail))
+    is_significant = len(tail) >= _TAIL_ROUNDS and chance <= _TAIL_CHANCE
+    return tail if new.is_in_ms and is_significant else []
 
 
 def saturation(old: Experiment, new: Experiment) -> str:
@@ -67,4 +78,15 @@ def machine_slowdown(old: Experiment, new: Experiment) -> float | None:
     """
     if not old.pace or not new.pace:
         return None
-    return new.pace / old.pace * (1 - (old.others or 0)) / (1 - (new.others or 0))
+    old_free_share = 1 - (old.others or 0)
+    new_free_share = 1 - (new.others or 0)
+    return new.pace / old.pace * old_free_share / new_free_share
+
+
+def slowdown_of_run(old: Snapshot, new: Snapshot) -> float:
+    """Return how many times as long the fixed work took in the new run's median experiment; 1 if that is unknown."""
+    old_paces = [experiment.pace for experiment in old.experiments.values() if experiment.pace]
+    new_paces = [experiment.pace for experiment in new.experiments.values() if experiment.pace]
+    if not old_paces or not new_paces:
+        return 1
+    return median(new_paces) / median(old_paces)

@@ -1,6 +1,8 @@
 """Reads and writes a trend: the history of runs, from which the report charts each promise over time.
 
-The file has one JSON line for each run, with one figure for each promise. Concatenating two files merges them.
+A promise is a bound that the platform must keep, such as the longest outage in an experiment. The file has one JSON
+line for each run, with one figure for each promise. Concatenating two files merges them. Old lines are copied into each
+new run's trend, so they are kept as they were read.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.recording.snapshot import Snapshot, headline_of, other_rates, other_versions, started
+from chaosblink.recording.snapshot import Figure, Snapshot, headline_of, other_rates, other_versions, started
 from chaosblink.system import text_files
 
 SHOWN = 30
@@ -29,10 +31,11 @@ HARDWARE = ("cores", "memory_gib")
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One run, as one line. Fields without a comment are those of its `Snapshot`."""
+    """One run, as one line: a shortened copy of its `Snapshot`, which is the run's figures and conditions."""
 
     name: str
     wall: str
+    """When the run began, in ISO 8601."""
     seed: str
     target: str
     commit: str
@@ -47,11 +50,11 @@ class Entry:
     rates: dict[str, str] = field(default_factory=dict)
     subject: str = ""
     counts_held: bool = False
-    """Whether its outages include held requests."""
+    """Whether its outages include the time in which requests were held up, and not only that in which they failed."""
 
     @property
     def word(self) -> str:
-        """The run's headline. A line of an earlier release lacks the conformance tests, so it cannot show KEPT."""
+        """The run's headline. A line of an earlier release lacks the conformance tests, so it cannot claim KEPT."""
         headline = headline_of(verdict for _, verdict in self.figures.values())
         return self.verdict or ("experiments kept" if headline == "KEPT" else headline)
 
@@ -80,21 +83,39 @@ class Entry:
 
 def entry(run: Snapshot) -> Entry:
     """Reduce a run to its line. The figure is the worst round, since that is what a promise bounds."""
-    groups: dict[str, list[tuple[str, str]]] = {}
-    for name, value in sorted(run.chosen_values.items()):
-        groups.setdefault(name.partition(".")[0], []).append((name, value))
-    values = {name: hashlib.sha256(json.dumps(group).encode()).hexdigest()[:8] for name, group in groups.items()}
     figures = {
-        key: (max(figure.known) if figure.rounds and None not in figure.rounds else None, figure.verdict)
+        key: (_worst_round(figure), figure.verdict)
         for key, figure in run.figures.items()
-        if figure.experiment in run.experiments
+        if figure.experiment in run.experiments  # this leaves out the conformance tests
     }
-    machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
-    facts = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
-    counts_held = any(figure.counts_held for figure in run.figures.values())
     return Entry(
-        *facts, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject, counts_held=counts_held
+        name=run.name,
+        wall=run.wall,
+        seed=run.seed,
+        target=run.target,
+        commit=run.commit,
+        versions=run.versions,
+        values=_digests_by_top_level(run.chosen_values),
+        figures=figures,
+        machine={name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine},
+        verdict=run.word,
+        rates=run.rates,
+        subject=run.subject,
+        counts_held=any(figure.counts_held for figure in run.figures.values()),
     )
+
+
+def _worst_round(figure: Figure) -> float | None:
+    """Return the highest value; None unless every round was measured."""
+    return max(figure.known) if figure.rounds and None not in figure.rounds else None
+
+
+def _digests_by_top_level(values: dict[str, str]) -> dict[str, str]:
+    """Return one short digest for all values such as `redis.*`, which is enough to show that one has changed."""
+    groups: dict[str, list[tuple[str, str]]] = {}
+    for name, value in sorted(values.items()):
+        groups.setdefault(name.partition(".")[0], []).append((name, value))
+    return {name: hashlib.sha256(json.dumps(group).encode()).hexdigest()[:8] for name, group in groups.items()}
 
 
 def _whole(amount: str) -> str:
@@ -103,12 +124,15 @@ def _whole(amount: str) -> str:
 
 
 def until(last: Entry, entries: Iterable[Entry]) -> list[Entry]:
-    """Return the latest runs on the same target up to this one, oldest first; of two lines of a run, the later."""
+    """Return the SHOWN latest runs on the same target, oldest first and ending with `last`.
+
+    If a run has several entries, its last one counts.
+    """
     latest: dict[tuple[float, str, str], Entry] = {}
     for each in entries:
         if each.target == last.target and each.figures and each.identity < last.identity:
             latest[each.identity] = each
-            if len(latest) == SHOWN:
+            if len(latest) == SHOWN:  # drop the oldest, to leave room for `last`
                 del latest[min(latest)]
     return [*(latest[identity] for identity in sorted(latest)), last]
 
@@ -141,7 +165,8 @@ def _lines(file: Path) -> Iterator[bytes]:
 
 def check(file: Path) -> None:
     """Raise FileError if a line of the file is no run."""
-    deque(read(file), maxlen=0)
+    for _ in read(file):
+        pass
 
 
 def write(file: Path, entries: Iterable[Entry]) -> None:
@@ -151,7 +176,8 @@ def write(file: Path, entries: Iterable[Entry]) -> None:
 
 def append(file: Path, run: Entry) -> None:
     """Add a run unless the file has it; a single write, so that several runs can share the file."""
-    if run not in deque(read(file), maxlen=SHOWN):
+    latest_runs = deque(read(file), maxlen=SHOWN)
+    if run not in latest_runs:
         lacks_line_end = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
             lines.write((b"\n" if lacks_line_end else b"") + _line(run).encode())
