@@ -1,7 +1,9 @@
-"""Chooses a baseline: the earlier run or night with which a new one is compared.
+"""Chooses a baseline: the earlier run, or night of several runs, with which a new one is compared.
 
 One rule holds for both. The baseline is the latest one that passed and was not rejected, or that an allowed signer has
-accepted. The allowed signers are those that git knows.
+accepted with `chaosblink sign`. The allowed signers are those in git's `gpg.ssh.allowedSignersFile`.
+
+`own` is always the new run's snapshot: its start (`wall`), its target, and its figures by `experiment/promise`.
 """
 
 from __future__ import annotations
@@ -23,7 +25,9 @@ def may_be_baseline(signed: Path | None, *, passed: bool) -> bool:
     """Apply the rule to a run or a night. `signed` is the folder with its signature, if it has one."""
     if not signed:
         return passed
-    return signature.verified(signed).decision.accepted and (passed or not signature.why_untrusted(signed))
+    if not signature.verified(signed).decision.accepted:
+        return False
+    return passed or not signature.why_untrusted(signed)
 
 
 def runs_before(folder: Path, own: Snapshot) -> list[Path]:
@@ -34,7 +38,8 @@ def runs_before(folder: Path, own: Snapshot) -> list[Path]:
             facts = read_object(run / RUN, {})
             if facts.get("target") == own.target:
                 starts[run] = started(str(facts.get("wall")))
-    return sorted((run for run in starts if starts[run] < started(own.wall)), key=starts.__getitem__, reverse=True)
+    earlier = [run for run in starts if starts[run] < started(own.wall)]
+    return sorted(earlier, key=lambda run: starts[run], reverse=True)
 
 
 def last_signed(runs: list[Path], own: Snapshot) -> Snapshot | None:
@@ -48,11 +53,11 @@ def last_signed(runs: list[Path], own: Snapshot) -> Snapshot | None:
             candidate = snapshot_of(run)
             if not candidate.figures.keys() & own.figures.keys():
                 continue
-            if may_be_baseline(run, passed=False):
+            if may_be_baseline(run, passed=False):  # only the signature counts here, and not the run's verdict
                 return candidate
             if not has_warned and (why := signature.why_untrusted(run)):
                 has_warned = True
-                raise signature.NotVerified(f"the signed run {run}: {why}")
+                raise signature.NotVerified(f"the signed run {run}: {why}")  # printed, and the search goes on
     return None
 
 

@@ -2,6 +2,9 @@
 
 A shard is a run of some of the experiments, such as one job of a CI pipeline. All shards must have tested the same
 thing by the same promises, and no two may have run the same experiment. Their own folders are not changed.
+
+A promise is a bound that the platform must keep, and a round is one repetition of an experiment. A run's `facts` are
+its run.json, and its `plan` lists its rounds. Conformance tests inject no fault, and count as the experiment SUITES.
 """
 
 from __future__ import annotations
@@ -34,9 +37,11 @@ from chaosblink.system import text_files
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
 GENERATED = tuple(f"values.{name}" for name in GENERATED_VALUES)
-OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
+"""Values that may differ all the same, because every installation generates them anew."""
+PER_SHARD = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""
 PLATFORM_OPTIONS = ("--target", "--context", "--name", "--platform")
+"""The options of `chaosblink run` that select the platform."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +61,9 @@ def read_shards(folders: Sequence[Path]) -> list[Shard]:
     for number, shard in enumerate(shards):
         for other in shards[:number]:
             check_alike(other.run, shard.run)
-        for name in shard.ran or {f"the test {test}" for test in shard.conformance}:
+        # Shards with experiments may repeat conformance tests. Shards with nothing else may not.
+        contents = shard.ran or {f"the test {test}" for test in shard.conformance}
+        for name in contents:
             if seen.setdefault(name, shard) is not shard:
                 both = f"{seen[name].run.folder} and {shard.run.folder}"
                 raise PlatformError(f"{both} both have {name}: leave out one of them")
@@ -67,7 +74,9 @@ def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
     """Return the expected experiments that no shard has run, unless `--if-possible` or a slow machine explains that."""
     accounted_for = {name for shard in shards for name in shard.ran}
     for run in (shard.run for shard in shards):
-        if (run.facts.get("options") or {}).get("if_possible") or run.plan.get("stopped"):
+        options = run.facts.get("options") or {}
+        may_skip_experiments = options.get("if_possible") or run.plan.get("stopped")
+        if may_skip_experiments:
             accounted_for |= {each.name for each in run.experiments}
     accounted_for |= {SUITES for shard in shards if shard.conformance}
     return [name for name in dict.fromkeys(expected) if name not in accounted_for]
@@ -80,13 +89,13 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
             _copy(shard.run.folder / name, folder / name)
     if SUITES in absent or any(shard.conformance for shard in shards):  # several may have run the same suites
         merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
-    if left := [each for shard in shards for each in left_behind(shard.run)]:
-        text_files.write_text(folder / LEFT_BEHIND, json.dumps(left, indent=1) + "\n")
+    if leftover_test_data := [each for shard in shards for each in left_behind(shard.run)]:
+        text_files.write_text(folder / LEFT_BEHIND, json.dumps(leftover_test_data, indent=1) + "\n")
     if (shards[0].run.folder / PROMISES).exists():
         promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         concatenate([shard.run.folder / VERDICTS for shard in shards], into=folder / VERDICTS)
-    if source := stored_promises.asked_from(shards[0].run.folder):
+    if source := stored_promises.asked_from(shards[0].run.folder):  # the file of `report --promises`
         asked = _all_promises(shards, ASKED_PROMISES)
         stored_promises.write_asked(folder, [*map(asdict, asked)], Path(source))
     plan_facts.write(folder, _plan(shards, [name for name in absent if name != SUITES]))
@@ -98,7 +107,10 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
 
 
 def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
-    """Keep every shard's failures. A known failure that only some shards list covers only their experiments."""
+    """Join the shards' circumstances.json: failures of a whole run, and the failures that `--known` accepts.
+
+    A known failure that only some shards list covers only their experiments.
+    """
     every = [circumstances.read(shard.run.folder) for shard in shards]
     with circumstances.changed(folder) as joined:
         for shard, own in zip(shards, every, strict=True):
@@ -107,7 +119,8 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
             joined.passed_again += own.passed_again
             joined.was_worse += own.was_worse
             for entry in own.known:
-                joined.known.append(entry if all(entry in other.known for other in every) else _narrowed(entry, shard))
+                is_in_all_shards = all(entry in other.known for other in every)
+                joined.known.append(entry if is_in_all_shards else _narrowed(entry, shard))
         joined.known = list(dict.fromkeys(joined.known))
 
 
@@ -125,36 +138,39 @@ def is_name(name: str) -> bool:
 def _read(folder: Path) -> Shard:
     """Return a shard; PlatformError if its folder is incomplete or damaged."""
     check_folder(folder)
-    run, step = read_run(folder), "run that shard again"
+    run = read_run(folder)
+    remedy = "run that shard again"
     if run.problems:
-        raise PlatformError(f"{folder}: {'; '.join(run.problems.values())}; {step}")
+        raise PlatformError(f"{folder}: {'; '.join(run.problems.values())}; {remedy}")
     for entry in run.plan["rounds"]:
         place = Path(str(entry["folder"]))
-        if not (
-            is_name(str(entry["experiment"])) and is_name(place.name) and place.parent == Path(entry["experiment"])
-        ):
-            raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {step}")
+        has_plain_names = is_name(str(entry["experiment"])) and is_name(place.name)
+        if not has_plain_names or place.parent != Path(entry["experiment"]):
+            raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {remedy}")
     conformance = [key.partition("/")[2] for key in keys_in(folder / CONFORMANCE)]
     if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
-        raise PlatformError(f"{folder} ended before it had a result; {step}")
+        raise PlatformError(f"{folder} ended before it had a result; {remedy}")
     check_whole(folder)
     return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
 
 
 def check_alike(one: Run, other: Run) -> None:
     """Raise PlatformError unless two runs tested the same thing by the same promises."""
-    step = "combine only runs of one commit, target and configuration"
+    remedy = "combine only runs of one commit, target and configuration"
     first, second = what_was_tested(one), what_was_tested(other)
     for name in first | second:
-        both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (first, second)]
-        if both[0] != both[1] and NO_VERSION not in both:
-            values = f"{both[0][:60]!r} and {both[1][:60]!r}"
-            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({values}): {step}")
+        # A version that one run did not record matches any other.
+        default = NO_VERSION if name.startswith("versions.") else "nothing"
+        in_first = first.get(name, default)
+        in_second = second.get(name, default)
+        if in_first != in_second and NO_VERSION not in (in_first, in_second):
+            values = f"{in_first[:60]!r} and {in_second[:60]!r}"
+            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({values}): {remedy}")
     if not _agree(_promises(one), _promises(other)):
-        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({PROMISES}): {step}")
+        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({PROMISES}): {remedy}")
     if not _agree(_promises(one, ASKED_PROMISES), _promises(other, ASKED_PROMISES)):
-        step = "run `chaosblink report` on both with the same --promises, or without"
-        raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {step}")
+        remedy = "run `chaosblink report` on both with the same --promises, or without"
+        raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {remedy}")
 
 
 def what_was_tested(run: Run) -> dict[str, str]:
@@ -168,19 +184,26 @@ def _promises(run: Run, file: str = PROMISES) -> list[promises.Promise]:
 
 
 def _agree(ones: list[promises.Promise], others: list[promises.Promise]) -> bool:
-    """Return whether two runs promise the same. A run of a platform file has only the promises of its experiments."""
-    both = _named(ones) & _named(others)
+    """Return whether two runs promise the same.
 
-    def about_both(own: list[promises.Promise]) -> set[tuple[str, str]]:
-        return {(each.id, name) for each in own for name in both.intersection(each.experiments)}
+    A run may store only the promises of its own experiments, so only the ids and experiments in both are compared.
+    """
+    if bool(ones) != bool(others):
+        return False
+    terms_by_id = {promise.id: replace(promise, experiments=[]) for promise in ones}
+    for promise in others:
+        if promise.id in terms_by_id and replace(promise, experiments=[]) != terms_by_id[promise.id]:
+            return False
+    shared_experiments = _experiments_of(ones) & _experiments_of(others)
 
-    terms = {each.id: replace(each, experiments=[]) for each in ones}
-    same_terms = all(replace(each, experiments=[]) == terms[each.id] for each in others if each.id in terms)
-    return bool(ones) == bool(others) and same_terms and about_both(ones) == about_both(others)
+    def ids_with_experiments(of_run: list[promises.Promise]) -> set[tuple[str, str]]:
+        return {(each.id, name) for each in of_run for name in each.experiments if name in shared_experiments}
+
+    return ids_with_experiments(ones) == ids_with_experiments(others)
 
 
-def _named(own: list[promises.Promise]) -> set[str]:
-    return {name for each in own for name in each.experiments}
+def _experiments_of(of_run: list[promises.Promise]) -> set[str]:
+    return {name for promise in of_run for name in promise.experiments}
 
 
 def _all_promises(shards: Sequence[Shard], file: str = PROMISES) -> list[promises.Promise]:
@@ -195,9 +218,9 @@ def _all_promises(shards: Sequence[Shard], file: str = PROMISES) -> list[promise
 def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> PlanFacts:
     """Return one plan with all rounds. An absent experiment gets a planned round, which is then judged as missing."""
     rounds = [entry for shard in shards for entry in shard.run.plan["rounds"]]
-    where = _platform_options(str(rounds[0].get("command", ""))) if rounds else []
+    platform_options = _platform_options(str(rounds[0].get("command", ""))) if rounds else []
     for name in absent:
-        command = shlex.join(["chaosblink", "run", name, *where])
+        command = shlex.join(["chaosblink", "run", name, *platform_options])
         rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
     ran = {*absent, *(name for shard in shards for name in shard.ran)}
     left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
@@ -216,47 +239,58 @@ def _platform_options(command: str) -> list[str]:
 
 def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
     """Return run.json: what all shards have in common, and the rest under `shards`."""
-    every = [shard.run.facts for shard in shards]
-    common = {
-        key: value
-        for key, value in every[0].items()
-        if key in ALIKE or (key not in OWN and all(facts.get(key) == value for facts in every))
-    }
-    options = [facts.get("options") or {} for facts in every]
-    slow_machine = [own.get("slow_machine") for own, shard in zip(options, shards, strict=True) if shard.ran]
-    by_shard = {
-        str(number): {"folder": shard.run.folder.resolve().name, "experiments": shard.ran}
-        | {key: value for key, value in shard.run.facts.items() if key not in common}
-        for number, shard in enumerate(shards, 1)
-    }
+    all_facts = [shard.run.facts for shard in shards]
+    common = {}
+    for key, value in all_facts[0].items():
+        if key in ALIKE or (key not in PER_SHARD and all(facts.get(key) == value for facts in all_facts)):
+            common[key] = value
+    by_shard = {}
+    for number, shard in enumerate(shards, 1):
+        own_facts = {key: value for key, value in shard.run.facts.items() if key not in common}
+        by_shard[str(number)] = {"folder": shard.run.folder.resolve().name, "experiments": shard.ran} | own_facts
     return common | {
-        "wall": every[0].get("wall"),
-        "seed": [facts.get("seed") for facts in every],
+        "wall": all_facts[0].get("wall"),
+        "seed": [facts.get("seed") for facts in all_facts],
         "duration_s": round(sum(_seconds(shard.run) for shard in shards), 1),
-        "options": _joined(options)
-        | ({"slow_machine": all(slow_machine)} if any(slow_machine) else {})
-        | {flag: any(own.get(flag) for own in options) for flag in ("strict", "weakened")},
-        "versions": _joined([facts.get("versions") or {} for facts in every], ignored=NO_VERSION),
-        "machine": _joined([facts.get("machine") or {} for facts in every]),
+        "options": _joined_options(shards),
+        "versions": _joined([facts.get("versions") or {} for facts in all_facts], ignored=NO_VERSION),
+        "machine": _joined([facts.get("machine") or {} for facts in all_facts]),
         "warnings": list(dict.fromkeys(warning for shard in shards for warning in warnings(shard.run))),
         SHARDS: by_shard,
     }
 
 
+def _joined_options(shards: Sequence[Shard]) -> dict[str, Any]:
+    """Return the combined run's options. `--slow-machine` excuses late times, so all shards with rounds need it."""
+    all_options = [shard.run.facts.get("options") or {} for shard in shards]
+    joined = _joined(all_options)
+    slow_machine = [own.get("slow_machine") for own, shard in zip(all_options, shards, strict=True) if shard.ran]
+    if any(slow_machine):
+        joined["slow_machine"] = all(slow_machine)
+    for flag in ("strict", "weakened"):
+        joined[flag] = any(own.get(flag) for own in all_options)
+    return joined
+
+
 def _joined(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, Any]:
-    """Return one table with the value on which all agree, or else a list of the different values."""
+    """Return one table with the value on which all agree, or else a flat list of the different values."""
     joined = {}
     for key in dict.fromkeys(key for table in tables for key in table):
-        values = [table[key] for table in tables if table.get(key, ignored) != ignored] or [ignored]
-        items = [item for value in values for item in (value if isinstance(value, list) else [value])]
-        different = [item for number, item in enumerate(items) if item not in items[:number]]
-        joined[key] = values[0] if all(value == values[0] for value in values) else different
+        values = [table[key] for table in tables if table.get(key, ignored) != ignored]
+        if not values:
+            joined[key] = ignored
+        elif all(value == values[0] for value in values):
+            joined[key] = values[0]
+        else:
+            items = [item for value in values for item in (value if isinstance(value, list) else [value])]
+            joined[key] = [item for number, item in enumerate(items) if item not in items[:number]]  # no duplicates
     return joined
 
 
 def _seconds(run: Run) -> float:
     """Return how long a shard took by its own clock, which cannot be compared with that of another shard."""
-    duration_s, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
+    duration_s = run.facts.get("duration_s")
+    began = run.facts.get("monotonic_ns")
     if isinstance(duration_s, int | float):
         return duration_s
     if not isinstance(began, int):

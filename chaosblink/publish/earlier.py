@@ -1,8 +1,11 @@
-"""Holds a run against earlier ones, as the options `--baseline`, `--gate` and `--history` ask.
+"""Compares a run with earlier ones, as the options `--baseline`, `--gate` and `--history` ask.
 
 The baseline is the one run whose figures the new run must not be worse than. The trend has the last 30 runs. A gate is
 a folder that keeps the baseline between CI jobs: each run that passes replaces it. It also keeps the figures of its
 first run, to find a slow drift.
+
+`own` is always the new run's `Snapshot`: its figures without its recordings. A comparison that fails the run is stored
+in the run's circumstances.json under the id NOT_WORSE, where the exit code and the report find it.
 """
 
 from __future__ import annotations
@@ -51,24 +54,29 @@ def answer_of(folder: Path, compared: Comparison) -> ComparisonAnswer:
 
     A gate knows more than the two runs show: it also looks for a drift, and accepts fewer gaps.
     """
-    own = comparison_answer.answer(compared, partial=_names_experiments(folder))
+    plain_answer = comparison_answer.answer(compared, partial=_user_chose_experiments(folder))
     for failure in circumstances.read(folder).failures:
-        if failure.id == NOT_WORSE and failure.verdict == FAIL:
+        if failure.id != NOT_WORSE:
+            continue
+        if failure.verdict == FAIL:
             return ComparisonAnswer(comparison_answer.WORSE, failure.why)
-        if failure.id == NOT_WORSE and own.word != comparison_answer.WORSE:
+        if plain_answer.word != comparison_answer.WORSE:
             return ComparisonAnswer(comparison_answer.CANNOT_TELL, failure.why)
-    return own
+    return plain_answer
 
 
 def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAnswer) -> Summary:
-    """Add the answer and the worst changes to a run's summary. They replace the comparison's own failure there.
+    """Add the answer and the worst changes to a run's summary.
 
-    That failure stays only if it explains the run's verdict, and the answer does not.
+    The summary's list of failures would now repeat the failed comparison. It keeps that entry only if the reader needs
+    it: the run is not BROKEN, and the answer gives another reason.
     """
-    is_broken = WHOLE[summary.verdict] == FAIL
-    broken = [
-        each for each in summary.broken if each.promise != NOT_WORSE or not (is_broken or each.why == answer.reason)
-    ]
+    run_is_broken = WHOLE[summary.verdict] == FAIL
+    broken = []
+    for failure in summary.broken:
+        is_redundant = failure.promise == NOT_WORSE and (run_is_broken or failure.why == answer.reason)
+        if not is_redundant:
+            broken.append(failure)
     changes = [*comparison_view.summary_lines(compared), *comparison_view.notes(compared)]
     return replace(summary, comparison=answer.line, changed_figures=changes, broken=broken)
 
@@ -111,22 +119,26 @@ class Earlier:
     def with_gate(self, gate: Path) -> Earlier:
         """Take the baseline from the folder of `--gate`, which is empty or missing before the first run."""
         signature.check_unsigned(gate)
-        if (gate / RUN).exists() or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
+        is_a_run = (gate / RUN).exists()
+        if is_a_run or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
             raise PlatformError(f"--gate {gate}: name a folder of its own, inside an existing one of yours")
         if (gate / FIRST_FIGURES).exists() and not (gate / FIGURES).exists():
             raise PlatformError(f"--gate {gate} has lost its {FIGURES}: restore it, or remove the folder to start anew")
-        last = snapshot_of(gate) if (gate / FIGURES).exists() else None
-        first = snapshot.read(gate / FIRST_FIGURES, Snapshot) if last and (gate / FIRST_FIGURES).exists() else last
+        if not (gate / FIGURES).exists():
+            return replace(self, baseline=None, gate=gate, first=None)
+        last = snapshot_of(gate)
+        first = snapshot.read(gate / FIRST_FIGURES, Snapshot) if (gate / FIRST_FIGURES).exists() else last
         return replace(self, baseline=last, gate=gate, first=first)
 
     def for_run(self, folder: Path, own: Snapshot) -> Earlier:
-        """Let a run that was signed since replace the baseline of `--gate`."""
+        """Return these settings with the last signed run as the gate's baseline, unless the gate has a later one."""
         if not self.gate:
             return self
         signed = baselines.last_signed(baselines.runs_before(folder, own), own)
         if not signed or (self.baseline and started(signed.wall) < started(self.baseline.wall)):
             return self
-        # A signature on a run that failed accepts its change, so the search for a drift starts anew.
+        # A signed run that passed is the gate's baseline already. If it failed, its signer has accepted the change,
+        # so the search for a drift starts anew from it.
         had_passed = self.baseline and signed.wall == self.baseline.wall
         return replace(self, baseline=signed, first=self.first if had_passed else signed)
 
@@ -139,7 +151,7 @@ class Earlier:
         if baseline:
             snapshot.write(folder / BASELINE, baseline)
         self._write_trend(folder, own, baseline, beside)
-        if self.gate and decide(folder).code == 0:
+        if self.gate and decide(folder).code == 0:  # the exit code: this run has passed
             self.gate.mkdir(exist_ok=True)
             snapshot.write(self.gate / FIRST_FIGURES, signoff_gate.with_new_figures(self.first or own, own))
             snapshot.write(self.gate / FIGURES, own)
@@ -147,7 +159,8 @@ class Earlier:
 
     def _write_trend(self, folder: Path, own: Snapshot, baseline: Snapshot | None, beside: list[Path]) -> None:
         """Merge the trends of the runs beside this one with the history file, and add this run to both."""
-        own_entry, entries = trend.entry(own), [trend.entry(baseline)] if baseline else []
+        own_entry = trend.entry(own)
+        entries = [trend.entry(baseline)] if baseline else []
         for run in [folder, *beside[: trend.SHOWN]]:
             with baselines.skipped_on_error():
                 entries += trend.read(run / TREND)
@@ -162,31 +175,36 @@ class Earlier:
         if not self.baseline:
             return
         compared = compare(self.baseline, measured_like(self.baseline, own, folder))
-        if worse := comparison_answer.regressions(compared) if compared.of(WORSE) else self._drift(own):
-            why = worse + (f" {_ACCEPT}" if self.gate else "")
+        regression = comparison_answer.regressions(compared) if compared.of(WORSE) else self._drift(own)
+        if regression:
+            why = regression + (f" {_ACCEPT}" if self.gate else "")
             circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, verdict="fail"))
             return
-        is_copy = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
-        if is_copy and any(each.id == NOT_WORSE for each in circumstances.read(folder).failures):
-            return  # a run's own figures cannot clear it
+        baseline_is_this_run = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
+        if baseline_is_this_run and any(each.id == NOT_WORSE for each in circumstances.read(folder).failures):
+            return  # no run is worse than a copy of itself, so that must not clear an earlier failure
+        # An earlier comparison may have failed. Its failure is replaced below, but the run keeps a note of it.
         with circumstances.changed(folder) as stored:
             stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, FAIL)]
         if why := self._doubt(folder, compared):
-            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, 2))
+            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, code=2))
         else:
             circumstances.clear(folder, NOT_WORSE)
 
     def _doubt(self, folder: Path, compared: Comparison) -> str:
         """Say why a regression may have been missed, and what to do; empty if it would have shown."""
-        known = decide(folder).known  # a time that may be broken may also be not timed
+        known = decide(folder).known
         if self.gate:
             compared = signoff_gate.compared(compared.old, compared.new, known, timed=True)
+        # `--known` lets these promises fail, so it is no loss if the machine was too slow to time them.
         untimed = {key for key, figure in compared.new.figures.items() if key in known and figure.verdict == NOT_TIMED}
         compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
         if self.gate:
+            if not compared.obstacle:
+                return ""
             baseline = comparison_answer.baseline_name(compared)
-            return compared.obstacle and f"this run cannot be compared with {baseline} ({compared.obstacle}). {_ACCEPT}"
-        doubt = comparison_answer.doubt(compared, partial=_names_experiments(folder), few_rounds=self.few_rounds)
+            return f"this run cannot be compared with {baseline} ({compared.obstacle}). {_ACCEPT}"
+        doubt = comparison_answer.doubt(compared, partial=_user_chose_experiments(folder), few_rounds=self.few_rounds)
         return f"{doubt.reason} {doubt.step}" if doubt else ""
 
     def _drift(self, own: Snapshot) -> str:
@@ -207,7 +225,11 @@ def check_distinct(baseline: Path | None, run: Path) -> None:
         raise PlatformError(f"{run} would be compared with itself: name an earlier run as the baseline")
 
 
-def _names_experiments(folder: Path) -> bool:
+def _user_chose_experiments(folder: Path) -> bool:
     """Return whether the user chose a run's experiments, and so left out the baseline's other ones on purpose."""
     facts = read_object(folder / RUN, {})
-    return SHARDS not in facts and any(name in (facts.get("options") or ()) for name in (ASKED_FOR, "if_possible"))
+    is_combined = SHARDS in facts
+    if is_combined:
+        return False
+    options = facts.get("options") or ()
+    return ASKED_FOR in options or "if_possible" in options

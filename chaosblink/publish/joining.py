@@ -1,8 +1,9 @@
 """Joins the runs of a pytest session into one run with one report.
 
-Each use of the fixture `chaos` makes a run of its own. Unlike the shards that `combining` takes, these may repeat an
-experiment, and a fixture may have started new servers between them. So their rounds get new numbers, and their
-addresses are ignored.
+Each use of the fixture `chaos` makes a run of its own: a folder with `EXPERIMENT/round-01` and so on, one for each
+repetition. `combining` merges runs of different experiments, which it calls shards. The runs of a session may repeat an
+experiment, and a fixture may have started new servers between them. So their rounds first get new numbers, and their
+addresses are ignored. The addresses come from the platform file, in which the user describes the servers.
 """
 
 from __future__ import annotations
@@ -43,33 +44,33 @@ class _Series(NamedTuple):
 
 def platform_id(run: Run) -> str:
     """Return a text that is the same for runs on the same kind of platform, which may share a report."""
-    tested = {
-        name: value for name, value in combining.what_was_tested(_without_addresses(run)).items() if name != "commit"
-    }
+    tested = combining.what_was_tested(_without_addresses(run))
+    tested.pop("commit", None)  # that of BlinkChaos, and not of the platform
     return hashlib.sha256(json.dumps(tested, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _without_addresses(run: Run) -> Run:
     """Return the run without the names and addresses in its platform file, if it has one."""
+    place, _, file_name = run.target.partition("/")  # a platform file's target looks like `containers/shop`
+    if not file_name:
+        return run
+    return replace(run, facts=run.facts | {"target": place, "values": _anonymous(run.facts.get("values"))})
 
-    def general(value: Any, key: str = "") -> Any:
-        if key in _SERVERS and isinstance(value, list | dict):
-            return len(value)
-        if isinstance(value, dict):
-            return {name: "" if name in _ACCESS else general(inner, name) for name, inner in value.items()}
-        return value
 
-    place, _, file = run.target.partition("/")  # a platform file's target is PLACE/NAME
-    return (
-        replace(run, facts=run.facts | {"target": place, "values": general(run.facts.get("values"))}) if file else run
-    )
+def _anonymous(value: Any, key: str = "") -> Any:
+    """Return a part of a platform file with its servers only counted, and its addresses blank."""
+    if key in _SERVERS and isinstance(value, list | dict):
+        return len(value)
+    if isinstance(value, dict):
+        return {name: "" if name in _ACCESS else _anonymous(inner, name) for name, inner in value.items()}
+    return value
 
 
 def join(runs: list[Path], folder: Path) -> None:
     """Replace the runs with one, in which the rounds of each experiment are numbered through."""
     for run in runs:
         check_unsigned(run)
-    recorded = [combining.read_shards([run])[0].run for run in runs]
+    recorded = [_read_alone(run).run for run in runs]
     for one, other in combinations(map(_without_addresses, recorded), 2):
         combining.check_alike(one, other)
     highest: Counter[_Series] = Counter()
@@ -77,13 +78,19 @@ def join(runs: list[Path], folder: Path) -> None:
         _renumber(run, highest)
     folder.mkdir()
     try:
-        combining.write([combining.read_shards([run])[0] for run in runs], [], folder)
+        renumbered = [_read_alone(run) for run in runs]
+        combining.write(renumbered, absent=[], folder=folder)
         _keep_addresses(recorded, folder)
     except BaseException:
         shutil.rmtree(folder)  # a part of the recordings could pass for the whole
         raise
     for run in runs:
         shutil.rmtree(run)
+
+
+def _read_alone(run: Path) -> combining.Shard:
+    """Read one run by itself, because `read_shards` refuses runs that share an experiment."""
+    return combining.read_shards([run])[0]
 
 
 def _keep_addresses(runs: list[Run], folder: Path) -> None:
@@ -96,26 +103,31 @@ def _keep_addresses(runs: list[Run], folder: Path) -> None:
 
 
 def _renumber(run: Path, highest: Counter[_Series]) -> None:
-    """Number a run's folders on from the `highest` numbers of the earlier runs, and raise those."""
-    plan, offsets = plan_facts.read(run), highest.copy()
-    folders = {*run.glob("*/*-*"), *(run / entry["folder"] for entry in plan["rounds"])}
+    """Number a run's folders on from the `highest` numbers of the earlier runs, and update `highest`."""
+    plan = plan_facts.read(run)
+    offsets = highest.copy()
+    planned = [run / entry["folder"] for entry in plan["rounds"]]  # these keep their numbers even without a folder
+    folders = {*run.glob("*/*-*"), *planned}
     numbered = [(int(end), folder) for folder in folders if (end := folder.name.rpartition("-")[2]).isdigit()]
     for number, folder in sorted(numbered, reverse=True):  # from the last, so that no new name is still taken
-        series = _Series(folder.parent.name, folder.name.rpartition("-")[0])
-        highest[series] = max(highest[series], number + offsets[series])
-        if offsets[series] and folder.exists():
-            moved = folder.rename(folder.with_name(f"{series.prefix}-{number + offsets[series]:02d}"))
+        series = _Series(experiment=folder.parent.name, prefix=folder.name.rpartition("-")[0])
+        new_number = number + offsets[series]
+        highest[series] = max(highest[series], new_number)
+        if new_number != number and folder.exists():
+            moved = folder.rename(folder.with_name(f"{series.prefix}-{new_number:02d}"))
             if round_facts.exists(moved):
-                round_facts.update(moved, cast(RoundFacts, _new_numbers(round_facts.read(moved), offsets)))
+                changes = _new_numbers(round_facts.read(moved), offsets)
+                round_facts.update(moved, cast(RoundFacts, changes))
     plan["rounds"] = [entry | _new_numbers(entry, offsets) for entry in plan["rounds"]]
     plan_facts.write(run, plan)
-    inventory.replace(run)
+    inventory.replace(run)  # or the renamed files would count as lost
 
 
 def _new_numbers(entry: PlanEntry, offsets: Counter[_Series]) -> PlanEntry:
     """Return the keys of a round that change with its number."""
     offset = offsets[_Series(entry["experiment"], "round")]
-    number, repeats = entry["round"] + offset, entry.get("repeats")
+    number = entry["round"] + offset
+    repeats = entry.get("repeats")  # the number of the round that this one retries, if any
     return {
         "round": number,
         "repeats": repeats and repeats + offset,

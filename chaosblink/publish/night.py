@@ -1,8 +1,9 @@
 """Signs a night, which is the folder that `make nightly` writes (docs/guides/nightly.md).
 
-A night answers questions, such as "Is the platform fit for release?", from the results of its parts. A part may have a
-chaos run in its folder `report`. The signer must waive each promise that such a run broke, and each of the night's own
-rules that a part did not meet. The engine does not import `nightly`, so this module has its own small records.
+A night runs several jobs, called parts. From their results, it answers questions such as "Is the platform fit for
+release?". A part may have a chaos run in its folder `report`. The signer must waive each promise (a bound on the
+platform) that such a run broke, and each of the night's own rules that a part did not meet. A decision's scope lists
+what was tested. The engine does not import `nightly`, so this module has its own small records.
 """
 
 from __future__ import annotations
@@ -42,9 +43,12 @@ class _Part:
     """A part's result: see `nightly.results.Result`."""
 
     word: str
+    """Its result, such as PASSED."""
     links: dict[str, str]
+    """Its links on the night's page. It has `report` if it made a chaos run."""
     unmet: dict[str, str] = field(default_factory=dict)
     evidence: dict[str, str] = field(default_factory=dict)
+    """What `evidence_of` returned when it was judged."""
 
     def unmet_rules(self, has_failing_promise: bool) -> dict[str, str]:
         """Return the reason for each rule that it did not meet. Release 0.5.0 stored only the part's word."""
@@ -61,6 +65,7 @@ class _Answer:
     answer: str
     parts: dict[str, _Part]
     whole_group: str = ""
+    """The name by which `verify --expect` can require its parts; empty unless all of them ran in full length."""
     tested: tuple[str, ...] = ()
 
 
@@ -71,6 +76,14 @@ class _Summary:
     result: str
     about: str
     answers: list[_Answer]
+
+
+@dataclass(frozen=True, slots=True)
+class _JudgedPart:
+    """The signer's decision with one part's scope and waivers, and that part's verdicts that may need a waiver."""
+
+    decision: Decision
+    verdicts: list[Verdict]
 
 
 def evidence_of(part: Path) -> dict[str, str]:
@@ -105,25 +118,31 @@ def _locked(night: Path) -> Iterator[None]:
 
 
 def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
-    """Check the decision against each part by itself, because a known failure has another figure in each."""
-    judged = [_judged(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
-    signing.check_names(decision, [verdict for _, verdicts in judged for verdict in verdicts])
-    for of_part, verdicts in judged:
-        signing.check_waivers(of_part, verdicts)
-    scope = _joined([of_part.scope for of_part, _ in judged if of_part.scope])
+    """Return the decision with the waivers and the scope of all parts; PlatformError if a waiver is wrong or missing.
+
+    Each part is checked by itself, because a failure that `--known` accepts has another figure in each.
+    """
+    parts = [_judged(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
+    signing.check_names(decision, [verdict for part in parts for verdict in part.verdicts])
+    for part in parts:
+        signing.check_waivers(part.decision, part.verdicts)
+    waivers = [waiver for part in parts for waiver in part.decision.waivers]
+
+    scope = _joined([part.decision.scope for part in parts if part.decision.scope])
     groups = [each.whole_group for each in summary.answers if each.whole_group]
-    tested = [line for each in summary.answers for line in each.tested]  # these name their parts
-    scope = replace(scope, experiments=[*scope.experiments, *groups], tested=tested or scope.tested)
+    tested_by_part = [line for each in summary.answers for line in each.tested]
     answers = [f"{each.question} {each.answer}" for each in summary.answers if each.parts]
-    return replace(
-        decision,
-        waivers=list(dict.fromkeys(waiver for of_part, _ in judged for waiver in of_part.waivers)),
-        scope=replace(scope, warnings=[*scope.warnings, f"The night is {summary.result}: {summary.about}", *answers]),
+    scope = replace(
+        scope,
+        experiments=[*scope.experiments, *groups],
+        tested=tested_by_part or scope.tested,  # the night's own lines are better, because they name their parts
+        warnings=[*scope.warnings, f"The night is {summary.result}: {summary.about}", *answers],
     )
+    return replace(decision, waivers=list(dict.fromkeys(waivers)), scope=scope)
 
 
-def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[Decision, list[Verdict]]:
-    """Return the decision on one part, and the verdicts that may need a waiver."""
+def _judged(night: Path, name: str, part: _Part, decision: Decision) -> _JudgedPart:
+    """Judge a part's run again, if it has one, and add a failed verdict for each rule that the part did not meet."""
     if part.evidence and part.evidence != evidence_of(night / name):
         raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
     verdicts: list[Verdict] = []
@@ -132,15 +151,20 @@ def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[De
         check_folder(night / name / "report")
         with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
             draft = signing.judge_again(night / name / "report", Path(scratch), decision)
-        decision, verdicts, has_failing_promise = draft.decision, draft.verdicts, bool(draft.outcome.failing)
+        decision = draft.decision
+        verdicts = draft.verdicts
+        has_failing_promise = bool(draft.outcome.failing)
     unmet = part.unmet_rules(has_failing_promise)
-    verdicts += [Verdict.without_figures(name, rule, "", FAIL, why) for rule, why in unmet.items()]
-    return decision, verdicts or [Verdict.without_figures(name, _STEPS_PASS, "", PASS, "")]
+    for rule, why in unmet.items():
+        verdicts.append(Verdict.without_figures(name, rule, sentence="", verdict=FAIL, why=why))
+    if not verdicts:  # `check_waivers` refuses a part in which nothing was judged
+        verdicts.append(Verdict.without_figures(name, _STEPS_PASS, sentence="", verdict=PASS, why=""))
+    return _JudgedPart(decision, verdicts)
 
 
 def _joined(scopes: list[SignedScope]) -> SignedScope:
-    """Return one scope. An experiment that is in several parts keeps the rounds and load of its longest."""
-    joined = asdict(SignedScope([], {}, {}))
+    """Return one scope. An experiment that is in several parts keeps the figures of the part with most rounds."""
+    joined = asdict(SignedScope(experiments=[], not_run={}, not_timed={}))
     for scope in sorted(scopes, key=lambda each: max(each.rounds.values(), default=0), reverse=True):
         for name, value in asdict(scope).items():
             joined[name] = _merged(joined[name], value)

@@ -1,7 +1,10 @@
 """Measures a run's outages again as its baseline did, so that our own upgrade does not look like a regression.
 
-Today, a service is down while requests fail or are held. Releases before 0.8.0 counted only failed requests, and their
-baselines often have no recordings left. The figures that this module returns are only compared, and never stored.
+The baseline is the earlier run that a new one is compared with. Today, a service is down while requests fail or are
+held, which means that they wait for an answer. Releases before 0.8.0 counted only failed requests, and their baselines
+often have no recordings left, so it is the new run that we measure again. The result is only compared, never stored.
+
+A `Snapshot` has a run's figures by `experiment/promise`. Each has a verdict, and a value for each round (repetition).
 """
 
 from __future__ import annotations
@@ -30,10 +33,14 @@ def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
         return own
     figures = dict(own.figures)
     for older in _judged_without_held(folder, {own.figures[key].experiment for key in differing}):
-        if older.key not in differing or older.checker in of_kind(Kind.COMPARISON):  # that kind reads rounds itself
+        # A checker that compares two experiments reads their rounds itself, and so has not used the older rule.
+        if older.key not in differing or older.checker in of_kind(Kind.COMPARISON):
             continue
-        figure, rounds = figures[older.key], [*older.measured.rounds]
-        if sum(ms is not None for ms in rounds) >= len(figure.known):
+        figure = figures[older.key]
+        rounds = list(older.measured.rounds)
+        has_all_recordings = sum(ms is not None for ms in rounds) >= len(figure.known)
+        if has_all_recordings:
+            # The older rule counts less as an outage, so it can only change a failure.
             verdict = older.verdict if figure.verdict == FAIL else figure.verdict
             figures[older.key] = replace(figure, rounds=rounds, verdict=verdict, outage_rule=WITHOUT_HELD)
     return replace(own, figures=figures)
@@ -41,7 +48,9 @@ def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
 
 def _judged_without_held(folder: Path, experiments: Collection[str]) -> list[Verdict]:
     """Judge these experiments by the older rule, with only one round in memory at a time."""
-    run, promised, verdicts = read_run(folder), promises.of_run(folder), []
+    run = read_run(folder)
+    promised = promises.of_run(folder)
+    verdicts = []
     for experiment in (each for each in run.experiments if each.name in experiments):
         checked = []
         for recorded in experiment.rounds:

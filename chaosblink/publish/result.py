@@ -1,7 +1,10 @@
 """Makes the JSON file of `run --result`, from which the pytest fixture reads its figures (docs/reference/fixture.md).
 
 The figures are those of the report. A test asserts on them, so a figure that cannot be trusted has no value: it has
-the state `not measured` or `not timed` instead, and a reason.
+the state `not measured` or `not timed` instead, and a reason. `not timed` means that the machine was too slow.
+
+A round is one injection of an experiment's fault. A promise is a bound on the platform; its checker is the function
+that gives it a verdict. A store is one replicated database, and each of its servers holds a copy.
 """
 
 from __future__ import annotations
@@ -59,7 +62,7 @@ def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path
         if file.is_symlink() or (file.exists() and not file.is_file()):
             raise text_files.FileError(f"--result would replace {file}, which is not a plain file: name another")
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.touch()
+        file.touch()  # fails now, and not after the run, if the file cannot be written
         file.unlink()
     except OSError as error:
         raise text_files.unwritten(file, error) from None
@@ -87,6 +90,7 @@ class _Measurements:
     def content(self) -> dict[str, Any]:
         """Return what the file holds."""
         measures = (self.outage_s, self.stages, self.lost_writes, self.failed_logins, self.leaders)
+        # A promise can have a verdict in several experiments. The dictionary below keeps the last, which is the worst.
         worst_last = sorted(self._verdicts, key=lambda each: -ORDER.index(each.verdict))
         return {
             "format": FORMAT,
@@ -106,7 +110,9 @@ class _Measurements:
         }
 
     def _figure(self, measure: Callable[[], object]) -> dict[str, object]:
-        if "why" in (fault := self._fault()):
+        """Return a figure's entry: its value, or the reason why it has none."""
+        fault = self._fault()
+        if fault["state"] != "injected":
             return {"state": _NOT_MEASURED, "why": f"no fault was injected: {fault['why']}"}
         try:
             return {"state": "measured", "value": measure()}
@@ -117,14 +123,14 @@ class _Measurements:
 
     def outage_s(self) -> float:
         """Return the time without writes in the worst round."""
-        worst = self._timed().worst
+        worst = self._trusted_downtime().worst
         assert worst
         return worst.ms / 1000
 
     def stages(self) -> dict[str, float]:
         """Return the seconds of that outage by stage, in order."""
-        sentence, stages = explained(self._timed())
-        if not stages and (sentence or self.outage_s()):
+        sentence, stages = explained(self._trusted_downtime())
+        if not stages and (sentence or self.outage_s()):  # without any outage, an empty result is right
             raise _Missing(_NOT_MEASURED, sentence or "a maintenance is not divided into stages")
         seconds: dict[str, float] = defaultdict(float)
         for each in stages:
@@ -132,17 +138,22 @@ class _Measurements:
         return dict(seconds)
 
     def lost_writes(self) -> list[str]:
-        """Return the ids of acknowledged writes that a server lacks. Unconfirmed ones count only if promised."""
+        """Return the ids of acknowledged writes that a server lacks. Unconfirmed ones count only if promised.
+
+        A loss is certain even if some servers were not read. That nothing was lost is certain only if all were.
+        """
         lost: list[str] = []
-        gaps = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
-        for each in self._rounds:
-            stores = sorted({*each.stores("all"), *(read.store for read in each.final_reads)})
-            copies = copies_of(each, stores)
-            lost += dict.fromkeys(write for copy in copies for write in copy.lost)
-            gaps += [gap for store in each.stores("all") for gap in unread(each, store, {})]
-            gaps += [] if copies else ["no store was read"]
-        if gaps and not lost:
-            raise _Missing(_NOT_MEASURED, gaps[0])
+        doubts = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
+        for recorded in self._rounds:
+            written_stores = recorded.stores("all")
+            read_stores = [read.store for read in recorded.final_reads]
+            copies = copies_of(recorded, sorted({*written_stores, *read_stores}))
+            lost += dict.fromkeys(write for copy in copies for write in copy.lost)  # each id once
+            doubts += [why for store in written_stores for why in unread(recorded, store, {})]
+            if not copies:
+                doubts.append("no store was read")
+        if doubts and not lost:
+            raise _Missing(_NOT_MEASURED, doubts[0])
         return lost
 
     def failed_logins(self) -> int:
@@ -158,17 +169,21 @@ class _Measurements:
             raise _Missing(NOT_TIMED, late[0])
         if "logins" in self._ignored.values():
             raise _Missing(NOT_TIMED, "--slow-machine ignores late logins")
-        thin = [why for each in self._rounds if (why := too_thin(each, LOGIN, each.hit_at))]
-        if thin and not failed and not self._reasons(PASS, "logins"):
-            raise _Missing(_NOT_MEASURED, thin[0])
+        # A count of zero proves nothing if there were too few logins, unless a promise about them has passed.
+        too_few = [why for each in self._rounds if (why := too_thin(each, LOGIN, each.hit_at))]
+        if too_few and not failed and not self._reasons(PASS, "logins"):
+            raise _Missing(_NOT_MEASURED, too_few[0])
         return failed
 
     def leaders(self) -> dict[str, str]:
         """Return the leaders of the first round, which is the one in which a `during` block ran."""
         first = self._rounds[0]
+        # `led` is the component whose leader is watched. A fault on any server names none, so take the only store.
         if first.led == SERVERS and len(stores := first.stores("all")) == 1:
-            first = replace(first, settings=first.settings | {"led": stores[0].partition("-")[0]})
-        before, changes = peers(first).leader_at(first.hit_at), leadership(first, returns=True)
+            component = stores[0].partition("-")[0]  # `redis` for the store `redis-1`
+            first = replace(first, settings=first.settings | {"led": component})
+        before = peers(first).leader_at(first.hit_at)
+        changes = leadership(first, returns=True)
         if before and not changes.new_leader and self._reasons(PASS, "leader_stays"):
             return {"before": before.server, "after": before.server}
         if not before or not changes.new_leader:
@@ -178,12 +193,13 @@ class _Measurements:
     def _explanation(self) -> str:
         """Say where the seconds went, and which promises were not kept."""
         reasons = {each.why: f"not kept: {each.sentence}: {each.why}" for each in self._broken}
-        return "\n".join(filter(None, [explained(self._downtime)[0] if self._downtimes else "", *reasons.values()]))
+        about_outage = explained(self._longest_downtime)[0] if self._downtimes else ""
+        return "\n".join(filter(None, [about_outage, *reasons.values()]))
 
     def _reproduce(self) -> str:
         """Return the command that repeats a broken round, or else the slowest."""
         commands = [each.reproduce for each in self._broken]
-        if self._downtimes and (worst := self._downtime.worst):
+        if self._downtimes and (worst := self._longest_downtime.worst):
             commands.append(self._run.command(worst.round.recorded))
         return next(filter(None, commands + [each.reproduce for each in self._verdicts]), "")
 
@@ -191,7 +207,7 @@ class _Measurements:
         """Say whether every round had its fault."""
         if not self._rounds and all(each.verdict == NOT_RUN for each in self._verdicts):
             return {"state": NOT_RUN, "why": self._verdicts[0].why}
-        if not self._rounds or any(each.t0 is None for each in self._rounds):
+        if not self._rounds or any(each.t0 is None for each in self._rounds):  # t0 is when the fault took effect
             return {"state": "not injected", "why": next((each.why for each in self._broken), "see the report")}
         return {"state": "injected"}
 
@@ -202,13 +218,17 @@ class _Measurements:
     @cached_property
     def _ignored(self) -> dict[str, str]:
         """The checker of each broken promise that `--slow-machine` lets pass."""
-        promised = [each for each in self._verdicts if each.checker and self._options.get("slow_machine")]
+        if not self._options.get("slow_machine"):
+            return {}
         return {
-            each.promise: each.checker for each in promised if reruns.is_late(each.verdict, each.measured, each.checker)
+            each.promise: each.checker
+            for each in self._verdicts
+            if each.checker and reruns.is_late(each.verdict, each.measured, each.checker)
         }
 
     @cached_property
     def _downtimes(self) -> list[Downtime[RoundFigures]]:
+        """The times without writes, for all experiments."""
         measured = {
             name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
         }
@@ -216,27 +236,27 @@ class _Measurements:
         return [each for name, rounds in measured.items() for each in downtimes(promised.get(name, []), rounds)]
 
     @property
-    def _downtime(self) -> Downtime[RoundFigures]:
+    def _longest_downtime(self) -> Downtime[RoundFigures]:
         return max(self._downtimes, key=lambda each: each.worst.ms if each.worst else -1)
 
-    def _timed(self) -> Downtime[RoundFigures]:
+    def _trusted_downtime(self) -> Downtime[RoundFigures]:
         """Return the longest time without writes, unless it was not measured or its promise is not timed."""
         late = [each for each in self._downtimes if not each.in_time]
-        broken = {each.checker for each in late if each.verdict == FAIL}
-        untimed = [each.checker for each in late if each.verdict == NOT_TIMED]
-        unknown = [each.checker for each in self._downtimes if each.verdict == UNKNOWN]
-        worst = self._downtime.worst
-        if not broken and (reasons := self._reasons(NOT_TIMED, *untimed)):
+        failed_checkers = {each.checker for each in late if each.verdict == FAIL}
+        untimed_checkers = [each.checker for each in late if each.verdict == NOT_TIMED]
+        unknown_checkers = [each.checker for each in self._downtimes if each.verdict == UNKNOWN]
+        worst = self._longest_downtime.worst
+        if not failed_checkers and (reasons := self._reasons(NOT_TIMED, *untimed_checkers)):
             raise _Missing(NOT_TIMED, reasons[0])
         if not all(one.complete for each in self._downtimes for one in each.rounds):
             raise _Missing(_NOT_MEASURED, "writes were not back at the end of the round")
-        if reasons := self._reasons(UNKNOWN, "recording", *unknown):
+        if reasons := self._reasons(UNKNOWN, "recording", *unknown_checkers):
             raise _Missing(_NOT_MEASURED, reasons[0])
         if worst is None:
             raise _Missing(_NOT_MEASURED, "no client wrote after the fault")
-        if broken and broken <= {*self._ignored.values()}:
+        if failed_checkers and failed_checkers <= set(self._ignored.values()):
             raise _Missing(NOT_TIMED, "--slow-machine ignores late times")
-        return self._downtime
+        return self._longest_downtime
 
     def _reasons(self, word: str, *checkers: str) -> list[str]:
         """Return the reasons of the promises on which one of these checkers gave this verdict."""

@@ -1,6 +1,10 @@
 """Signs a run: checks the release decision against the verdicts, puts it on the page, and signs the folder.
 
 All of that happens in a draft, which is a temporary copy of the folder. The run changes only once the signature exists.
+
+A promise is a bound that the platform must keep, and a round is one repetition of an experiment. To accept a run, the
+signer must give a waiver, with a date and a reason, for each promise that was not kept. A failure that `run --known`
+has accepted gets one automatically. The decision's scope says what was tested, so that `verify` can require it later.
 """
 
 from __future__ import annotations
@@ -61,7 +65,7 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
         draft = judge_again(run, Path(scratch), decision)
         check_names(draft.decision, draft.verdicts)
         check_waivers(draft.decision, draft.verdicts)
-        with _naming(run, draft.folder):
+        with _errors_name_original(run, draft.folder):
             render(draft.folder, decision=draft.decision)
         seal(draft.folder, run, files, draft.decision, key)
     return draft.decision
@@ -82,21 +86,22 @@ def files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
 def judge_again(run: Path, scratch: Path, decision: Decision) -> Draft:
     """Judge a copy of the run in `scratch`; PlatformError if that does not give the stored verdicts."""
     draft = mirror(run, scratch)
-    with _naming(run, draft):
+    with _errors_name_original(run, draft):
         stored = _by_key(verdicts_of(draft, []))
         write_verdicts(draft)
     verdicts = verdicts_of(draft, [])
     judged = _by_key(verdicts)
-    if other := [name for name in stored if judged.get(name) != stored[name]]:
+    if differing := [name for name in stored if judged.get(name) != stored[name]]:
         step = "run `chaosblink report` on it and read the report again"
-        raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
+        raise PlatformError(f"the recordings in {run} do not give its stored verdict on {differing[0]}: {step}")
     outcome = decide(draft, verdicts)
-    scope = completed(replace(scope_of(verdicts), warnings=outcome_words.warnings(outcome)), draft)
+    scope = replace(scope_of(verdicts), warnings=outcome_words.warnings(outcome))
+    scope = completed(scope, draft)
     return Draft(draft, replace(_with_known(decision, outcome), scope=scope), outcome)
 
 
 @contextmanager
-def _naming(run: Path, draft: Path) -> Iterator[None]:
+def _errors_name_original(run: Path, draft: Path) -> Iterator[None]:
     """Let errors name the original, because the user can repair only that."""
     try:
         yield
@@ -109,7 +114,8 @@ def seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, k
     written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
     signed = {name: sha256 for name, sha256 in (files | written).items() if not is_litter(name, sha256)}
     signature.sign(draft, Statement(decision, signed, digests_with_lf(draft, signed)), key)
-    _install(draft, folder, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
+    changed = [name for name in written if written[name] != files.get(name)]
+    _install(draft, folder, [*changed, STATEMENT, SIGNATURE])
 
 
 def _with_known(decision: Decision, outcome: Outcome) -> Decision:
@@ -124,32 +130,42 @@ def _with_known(decision: Decision, outcome: Outcome) -> Decision:
 
 def scope_of(verdicts: list[Verdict]) -> SignedScope:
     """Return the experiments that a signature can rest on, and the promises without a result."""
-    without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
-    for verdict in verdicts:
-        if (reasons := without.get(verdict.verdict)) is not None:
-            reasons.setdefault(verdict.why or "no reason was given", []).append(verdict.key)
-    ran = {
-        verdict.experiment for verdict in verdicts if verdict.experiment and verdict.verdict not in (NOT_RUN, UNKNOWN)
-    }
-    tests = [verdict.verdict for verdict in verdicts if verdict.is_conformance and not verdict.is_for_other_platforms]
-    if tests.count(NOT_RUN) > _MOST_SKIPPED * len(tests):
+    ran = {each.experiment for each in verdicts if each.experiment and each.verdict not in (NOT_RUN, UNKNOWN)}
+    conformance = [each.verdict for each in verdicts if each.is_conformance and not each.is_for_other_platforms]
+    if conformance.count(NOT_RUN) > _MOST_SKIPPED * len(conformance):
         ran.discard(SUITES)
-    proven = {
-        verdict.experiment for verdict in verdicts if verdict.promise == _LOAD_IS_SENT and verdict.verdict == PASS
-    }
-    return SignedScope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
+    load_was_sent = {each.experiment for each in verdicts if each.promise == _LOAD_IS_SENT and each.verdict == PASS}
+    return SignedScope(
+        experiments=sorted(ran),
+        not_run=_keys_by_reason(verdicts, NOT_RUN),
+        not_timed=_keys_by_reason(verdicts, NOT_TIMED),
+        unproven_loads=sorted(ran - load_was_sent),
+    )
+
+
+def _keys_by_reason(verdicts: list[Verdict], word: str) -> dict[str, list[str]]:
+    """Group the `experiment/promise` keys of the verdicts with this word by their reason."""
+    keys: dict[str, list[str]] = {}
+    for verdict in verdicts:
+        if verdict.verdict == word:
+            keys.setdefault(verdict.why or "no reason was given", []).append(verdict.key)
+    return keys
 
 
 def completed(scope: SignedScope, folder: Path) -> SignedScope:
     """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
-    run, rounds, loads, rates = read_run(folder), {}, {}, {}
+    run = read_run(folder)
+    rounds, loads, rates = {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
-        every = [read_object(file, {}) for file in sorted((folder / name).glob(f"round-*/{ROUND}"))]
-        ended = [facts for facts in every if facts and not facts.get("ended_early")]
-        starts = {facts.get("monotonic_ns", place) for place, facts in enumerate(ended) if not facts.get("repeats")}
-        rounds[name] = len(starts)  # a copy of a round is not another round
+        all_rounds = [read_object(file, problems={}) for file in sorted((folder / name).glob(f"round-*/{ROUND}"))]
+        ended = [facts for facts in all_rounds if facts and not facts.get("ended_early")]
+        # Retries do not count. Counting distinct start times also leaves out copies of a round's folder.
+        starts = {facts.get("monotonic_ns", index) for index, facts in enumerate(ended) if not facts.get("repeats")}
+        rounds[name] = len(starts)
         loads[name] = ", then ".join(dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load")))
-        rates[name] = min((facts.get("offered") or rate_in(str(facts.get("load"))) for facts in ended), default=0)
+        # `offered` has the requests a second. Without it, they are parsed from the words of `load`.
+        per_second = [facts.get("offered") or rate_in(str(facts.get("load"))) for facts in ended]
+        rates[name] = min(per_second, default=0)
     return replace(
         scope,
         subject=str(run.facts.get("subject") or ""),
@@ -168,7 +184,8 @@ def upgraded(signed: SignedScope, run: Path) -> SignedScope:
     if signed.tool and signed.tested:
         return signed
     recorded = completed(signed, run)
-    if signed.experiments and not signed.tool:
+    has_only_names = signed.experiments and not signed.tool  # the first scopes had nothing that `completed` adds
+    if has_only_names:
         return recorded
     return replace(signed, tested=signed.tested or recorded.tested)
 
@@ -195,6 +212,7 @@ def _by_key(verdicts: list[Verdict]) -> dict[str, str]:
 
 
 def _check_wording(decision: Decision) -> None:
+    """Raise PlatformError if the signer's name, note or waivers are unusable, whatever the run's verdicts."""
     if not decision.by.strip():
         raise PlatformError("the signer has no name (the default is the key's comment): give yours with --by")
     if decision.waivers and not decision.accepted:
@@ -227,16 +245,19 @@ def check_waivers(decision: Decision, verdicts: list[Verdict]) -> None:
     if not decision.accepted:
         return
     words = _by_key(verdicts)
-    if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
+    nothing_was_judged = f"/{JUDGED}" in words or set(words.values()) <= {NOT_RUN, NOT_TIMED}
+    if nothing_was_judged:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
-    repeated = {verdict.key for verdict in verdicts if verdict.measured.follows_promises}
-    not_kept = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
-    if unwaived := [key for key in not_kept if not any(waiver.covers(key) for waiver in decision.waivers)]:
-        named = names([key.lstrip("/") for key in unwaived])
-        if why := next(
-            (verdict.why for verdict in verdicts if verdict.key in unwaived and verdict.verdict == UNKNOWN), ""
-        ):
-            named += f" (could not be judged: {shorten(why, LONGEST_TEXT)})"
-        elif all(words[key] == NOT_TIMED for key in unwaived):
-            named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
-        raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")
+    # A user's test that only repeats the failure of a promise needs no waiver of its own.
+    repetitions = {verdict.key for verdict in verdicts if verdict.measured.follows_promises}
+    not_kept = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repetitions]
+    unwaived = [key for key in not_kept if not any(waiver.covers(key) for waiver in decision.waivers)]
+    if not unwaived:
+        return
+    listed = names([key.lstrip("/") for key in unwaived])  # a verdict on the whole run has no experiment
+    unknown_reasons = [verdict.why for verdict in verdicts if verdict.key in unwaived and verdict.verdict == UNKNOWN]
+    if unknown_reasons and unknown_reasons[0]:
+        listed += f" (could not be judged: {shorten(unknown_reasons[0], LONGEST_TEXT)})"
+    elif all(words[key] == NOT_TIMED for key in unwaived):
+        listed += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
+    raise PlatformError(f"not kept: {listed}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

@@ -1,6 +1,10 @@
 """Takes the snapshot of a run: its figures and conditions, which later runs compare themselves with.
 
 `recording.snapshot` defines the record. It is made here, because it also holds words of the report.
+
+A promise is a bound that the platform must keep, and its checker measures it in each round (repetition) of an
+experiment. A run's `facts` are its run.json, which `pairs` flattens into dotted names. Its headline is its overall
+verdict, such as KEPT. A rule is a conformance check of the servers' settings, applied before and after each fault.
 """
 
 from __future__ import annotations
@@ -43,9 +47,10 @@ def without_headline(
     """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
     used = promises.of_run(run.folder)
     sampled = {promise.id for promise in used if checker(promise.checker).sampled}
-    on_data = {promise.id for promise in (*used, *promises.replaced(run.folder)) if about_data(promise.checker)}
-    outages = {promise.id for promise in used if _measures_outage(promise.checker)}
-    by_today = {each.name for each in experiments if any(one.recorded.rules.held_is_down for one in each.rounds)}
+    data_promises = {promise.id for promise in (*used, *promises.replaced(run.folder)) if about_data(promise.checker)}
+    outage_promises = {promise.id for promise in used if _measures_outage(promise.checker)}
+    # These experiments count requests that were held up as an outage. Earlier releases counted only failed ones.
+    counting_held = {each.name for each in experiments if any(one.recorded.rules.held_is_down for one in each.rounds)}
     figures = {
         verdict.key: Figure(
             verdict.experiment,
@@ -55,8 +60,8 @@ def without_headline(
             verdict.verdict,
             rounds=[*verdict.measured.rounds],
             sampled=verdict.promise in sampled,
-            about_data=verdict.promise in on_data,
-            outage_rule=WITH_HELD if verdict.promise in outages and verdict.experiment in by_today else "",
+            about_data=verdict.promise in data_promises,
+            outage_rule=WITH_HELD if verdict.promise in outage_promises and verdict.experiment in counting_held else "",
         )
         for verdict in verdicts
         if verdict.verdict != NOT_RUN
@@ -84,7 +89,8 @@ def without_headline(
 
 def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
     """Return `fail` for each rule that failed both before and after a fault, and else `pass` if it ever held."""
-    held, failed = set(), set()
+    held: set[str] = set()
+    failed: set[str] = set()
     rounds = [one.recorded for experiment in experiments for one in experiment.rounds]
     for readiness in filter(None, (recorded.readiness for recorded in rounds)):
         before = {result.rule: result.status for result in readiness.before.rules}
@@ -95,16 +101,21 @@ def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
 
 
 def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
-    """Return what the servers said about their settings: in the check, and before each round."""
+    """Return the settings that the servers reported, at the run's start and before each round."""
     settings = dict(pairs(run.facts.get("settings") or {}))
-    for one in (one for each in experiments for one in each.rounds):
-        bounds = pairs(one.recorded.settings.get("bounds"))
-        settings |= {name.replace(".inputs.", "."): value for name, value in bounds if ".inputs." in name}
+    rounds = [one for experiment in experiments for one in experiment.rounds]
+    for one in rounds:
+        # A round stores the longest outage that a component's settings allow, with those settings under `inputs`.
+        for name, value in pairs(one.recorded.settings.get("bounds")):
+            if ".inputs." in name:
+                settings[name.replace(".inputs.", ".")] = value
+        # It also stores the timeouts that the failover had to wait for. Each depends on some settings.
         for wait in one.course.waits:
             prefix = f"{one.course.component}."
             settings |= {prefix + name: value for name, value in wait.values.items()}
-            if unknown := [name for name in wait.settings if prefix + name not in settings]:
-                settings[f"{prefix}{', '.join(unknown)} in words"] = wait.says
+            without_value = [name for name in wait.settings if prefix + name not in settings]
+            if without_value:
+                settings[f"{prefix}{', '.join(without_value)} in words"] = wait.says
     return settings
 
 
@@ -114,15 +125,16 @@ def _measures_outage(name: str) -> bool:
 
 
 def _experiment(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:
-    left_out = superseded(one.recorded for one in experiment.rounds)
-    timed = [one for one in experiment.rounds if one.recorded.number not in left_out]
-    machines = [one.machine for one in timed if one.machine and not one.disturbed]
+    """Return an experiment's row of the report, and the median state of the machine in the rounds that count."""
+    replaced_by_retry = superseded(one.recorded for one in experiment.rounds)
+    counting = [one for one in experiment.rounds if one.recorded.number not in replaced_by_retry]
+    machines = [one.machine for one in counting if one.machine and not one.disturbed]
     return Experiment(
-        experiment.title,
-        {"writes": fault.writes.measured, "logins": fault.logins.measured, "data": fault.data.measured},
-        _median(configured_ms(one.recorded) for one in experiment.rounds),
-        _median(machine.pace for machine in machines),
-        _median(machine.others for machine in machines),
+        title=experiment.title,
+        answers={"writes": fault.writes.measured, "logins": fault.logins.measured, "data": fault.data.measured},
+        configured_ms=_median(configured_ms(one.recorded) for one in experiment.rounds),
+        pace=_median(machine.pace for machine in machines),
+        others=_median(machine.others for machine in machines),
     )
 
 
@@ -143,6 +155,7 @@ def snapshot_of(folder: Path) -> Snapshot:
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=statement.decision.by if is_trusted else "")
     if (folder / FIGURES).exists():
         return replace(_upgraded(snapshot.read(folder / FIGURES, Snapshot), folder), signed_by="")
+    # The run has no report yet, so its figures come from its recordings.
     check_folder(folder)
     stored = verdicts_of(folder, []) if (folder / VERDICTS).exists() else []
     verdicts = stored or judge(folder)
