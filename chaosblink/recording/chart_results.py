@@ -1,4 +1,8 @@
-"""The result of one conformance rule about a Helm chart or manifests, as `conformance.json` stores it."""
+"""The result of one conformance rule about a Helm chart or manifests, as `conformance.json` stores it.
+
+`chaosblink conformance` applies such rules without installing anything. A broken rule lists its problems, and each
+problem says in which files the user can fix it.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,9 @@ class Edit(StrEnum):
     LOOK_UNDER = "look under"
     """Find the value among those of a packed sub-chart, whose templates the user cannot edit."""
     TEMPLATE = "template"
+    """Edit one of the chart's templates."""
     MANIFEST = "manifest"
+    """Edit an object in the user's manifests."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +82,7 @@ class ChartResult(RuleResult):
         return f"{fix}. Where: {'; '.join(where)}" if where else fix
 
     def line(self) -> str:
-        return self.with_places(RuleResult.line(self))
+        return self.with_places(RuleResult.line(self))  # `super()` does not work in a dataclass with slots
 
 
 def in_words(places: Iterable[FixPlace]) -> list[str]:
@@ -85,9 +91,14 @@ def in_words(places: Iterable[FixPlace]) -> list[str]:
     for place in dict.fromkeys(places):
         file = f"{place.file}:{place.line}" if place.line else place.file
         keys.setdefault((place.edit, file), []).append(f"`{place.key}`")
-    without_key = {Edit.TEMPLATE: "the template", Edit.MANIFEST: "the object at"}
-    verbs = {Edit.COPY: "copy and edit the chart's default for"}
-    return [
-        f"{without_key[edit]} {file}" if edit in without_key else f"{file}: {verbs.get(edit, edit)} {', '.join(names)}"
-        for (edit, file), names in keys.items()
-    ]
+    return [_phrase(edit, file, names) for (edit, file), names in keys.items()]
+
+
+def _phrase(edit: Edit, file: str, keys: list[str]) -> str:
+    """Return words such as "values.yaml:12: change `redis.replicas`"."""
+    if edit == Edit.TEMPLATE:
+        return f"the template {file}"
+    if edit == Edit.MANIFEST:
+        return f"the object at {file}"
+    verb = "copy and edit the chart's default for" if edit == Edit.COPY else edit
+    return f"{file}: {verb} {', '.join(keys)}"

@@ -1,4 +1,9 @@
-"""Stores what decides a run's outcome besides its verdicts and options: other failures, and what may pass."""
+"""Reads and writes circumstances.json, which holds what decides a run's exit code besides its verdicts and options.
+
+A verdict says whether the platform kept a promise, such as a bound on an outage. A run can also fail as a whole, for
+example because it was killed, and the user can let some broken promises pass. `inventory` lists the files that the run
+has had, so that deleting this one does not hide a failure.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +27,11 @@ ENDS, NOT_WORSE = "run-ends", "nothing-is-worse"
 
 @dataclass(frozen=True, slots=True)
 class RunFailure:
-    """Something that fails a run although no recording shows it. `id` names it in a waiver."""
+    """Something that fails a run although no recording shows it. `sign --waive` takes its `id`."""
 
     id: str
     sentence: str
+    """What should have been true."""
     why: str
     code: Literal[1, 2, 130] = 1
     """The exit code that it causes."""
@@ -38,6 +44,7 @@ class Circumstances:
 
     failures: list[RunFailure] = field(default_factory=list)
     known: list[KnownFailure] = field(default_factory=list)
+    """The failures that the user accepts with `--known`."""
     passed_again: list[str] = field(default_factory=list)
     """Each `experiment/promise` that failed here, but not in the second run of `--confirm`."""
     was_worse: list[str] = field(default_factory=list)
@@ -80,14 +87,14 @@ def under_way(run: Path) -> Iterator[None]:
     try:
         yield
     except KeyboardInterrupt:
-        fail(run, RunFailure(ENDS, sentence, "it was interrupted", 130))
+        fail(run, RunFailure(ENDS, sentence, "it was interrupted", code=130))
         raise
-    except Exception:  # its text may hold a secret
-        fail(run, RunFailure(ENDS, sentence, "it ended with an error, which the command has printed", 2))
+    except Exception:  # its text is not stored, because it may hold a secret
+        fail(run, RunFailure(ENDS, sentence, "it ended with an error, which the command has printed", code=2))
         raise
     else:
         clear(run, ENDS)
     finally:
         with suppress(OSError, text_files.FileError):  # it must not hide why the run has ended
-            (run / VERDICTS).unlink(missing_ok=True)  # a report during the run has seen unfinished rounds
+            (run / VERDICTS).unlink(missing_ok=True)  # any that a report made during the run are incomplete
             inventory.replace(run)

@@ -1,8 +1,9 @@
 """Gives all clients of a round one form, so that one checker can judge the service that each of them got.
 
-A path is one client's route to one store, such as `vault/fresh`. *Probers* start operations at a fixed rate. *Stock*
-clients (ordinary libraries with their own retries) and Locust's users wait for each answer. An operation is *bad* if it
-fails or exceeds its path's time limit.
+A round is one injection of a fault, and a checker judges its recording. A *path* names one client and its route to a
+database, such as `vault/fresh`. *Probers* start operations at a fixed rate. *Stock* clients (ordinary libraries with
+their own retries) and Locust's users wait for each answer. An operation is *bad* if it fails or exceeds its path's time
+limit. Locust has two paths: LOCUST for our simulated users, and OWN_LOAD for the user's own locustfile.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ TOO_SLOW = "too slow"
 STOCK_PAUSE_MS, LOCUST_PAUSE_MS, OWN_PAUSE_MS = 5000.0, 8000.0, 120_000.0
 """The longest pause between two operations of a stock client, of our Locust users, and of a user's locustfile."""
 LOGINS_IN_A_PAUSE = 8
-"""If the prober's logins are over a second apart, our simulated users pause for longer: up to this many intervals.
+"""Our Locust users may also pause for this many intervals of the prober that logs in, if that is longer.
 
-People who arrive at a rate do not follow the prober.
+This does not apply if they arrive at a fixed rate.
 """
 
 
@@ -89,12 +90,13 @@ def gathered(
     count as good.
     """
     probed = by_path(probes)
-    clients = [_prober(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
+    all_paths = dict.fromkeys([*paths, *probed])
+    clients = [_prober(path, probed.get(path, []), paths.get(path, {})) for path in all_paths]
     clients += [each for each in _stock(stock) if not each.path.endswith(UNUSED)]
 
     load = (each if isinstance(each, Operation) else as_operation(number, each) for number, each in enumerate(requests))
-    think_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
-    pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * think_ms)
+    login_interval_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
+    pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * login_interval_ms)
     for path, operations in by_path(load).items():
         clients.append(Client(path, operations, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives))
     return {client.path: _with_limit_applied(client, excused) for client in clients}
@@ -118,17 +120,20 @@ def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
 
 
 def _prober(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
+    """Return the client of a path with the settings that round.json has `stated` for it."""
     limit_ms = stated.get("limit_ms") or stated.get("deadline_ms") or inf
-    if path == OWN_LOAD:
+    if path == OWN_LOAD:  # it is recorded among the probers, but waits for each answer
         return Client(path, operations, limit_ms, pause_ms=OWN_PAUSE_MS)
-    return Client(path, operations, limit_ms, stated.get("interval_ms", 0))
+    return Client(path, operations, limit_ms, interval_ms=stated.get("interval_ms", 0))
 
 
 def as_operation(number: int, request: Mapping[str, Any]) -> Operation:
     """Return a line of Locust's log as an operation."""
-    start, end = request.get("start", request["end"]), request["end"]
-    made = Operation(LOCUST, "read", f"{LOCUST}-{number}", start, start, end, "ok", request=request.get("step", ""))
-    return made if request["ok"] else replace(made, outcome="fail", reason=request.get("error", ""))
+    end = request["end"]
+    start = request.get("start", end)
+    due = start  # the log has no planned start
+    succeeded = Operation(LOCUST, "read", f"{LOCUST}-{number}", due, start, end, "ok", request=request.get("step", ""))
+    return succeeded if request["ok"] else replace(succeeded, outcome="fail", reason=request.get("error", ""))
 
 
 def _with_limit_applied(client: Client, excused: Collection[str]) -> Client:

@@ -1,6 +1,8 @@
 """The names of the files in a run's folder (docs/reference/run-folder.md), and readers for the JSON objects.
 
-A run's folder has one folder for each experiment, and in it one for each round: `redis-master-kill/round-01`.
+A run's folder has one folder for each experiment, and in it one for each round: `redis-master-kill/round-01`. A round
+injects the experiment's fault once. A promise is a bound that the platform must keep, and a checker is the function
+that judges it from these files. A store is one replicated database.
 """
 
 from __future__ import annotations

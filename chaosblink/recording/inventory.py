@@ -1,6 +1,7 @@
 """Lists the evidence that a run's folder has held, so that a file which is lost or cut short is noticed.
 
-The list only grows. A loss therefore counts until the file is restored, however often the run is judged.
+A run can be judged again at any time. Without this list, it could pass once the file with its failure is gone. The list
+only grows, so a loss counts until the file is restored. A round is one repetition of an experiment.
 """
 
 from __future__ import annotations
@@ -54,7 +55,9 @@ def check(run: Path, name: str) -> None:
 def extend(run: Path) -> None:
     """Add the files that the folder holds now."""
     listed = _listed(run)
-    _write(run, listed | {name: max(count, listed.get(name, 0)) for name, count in _present(run).items()})
+    for name, count in _present(run).items():
+        listed[name] = max(count, listed.get(name, 0))
+    _write(run, listed)
 
 
 def replace(run: Path) -> None:
@@ -63,9 +66,11 @@ def replace(run: Path) -> None:
 
 
 def _loss(run: Path, name: str, had: int) -> str:
+    """Say what is lost of a file that `had` so many entries; empty if nothing is."""
     file = run / name
     if not file.is_file():
-        return f"{name if file.parent.is_dir() else PurePath(name).parent} is missing"
+        missing = name if file.parent.is_dir() else PurePath(name).parent  # a whole round is named only once
+        return f"{missing} is missing"
     has = _entries(file)
     return f"{name} is cut short, with {has} of {had} entries" if has < had else ""
 
@@ -106,17 +111,24 @@ def _is_evidence(name: PurePath) -> bool:
 
 def _files_behind_verdicts(run: Path) -> dict[str, int]:
     """Return the inventory of an early release: the files that its verdicts and its run.json show it to have had."""
-    verdicts, facts = entries_if_sound(run / VERDICTS), read_object(run / RUN, {})
-    evidence = [str(name) for each in verdicts if isinstance(each.get("evidence"), list) for name in each["evidence"]]
-    has_rounds = any(name.endswith(f"/{ROUND}") for name in evidence)
-    release = tuple(map(int, re.findall(r"\d+", str(facts.get("chaosblink")))[:2]))
-    counts = {
-        OWN_TESTS: sum(each.get("component") == TESTS for each in verdicts),
-        CONFORMANCE: sum(each.get("experiment") == SUITES and each.get("promise") != SUITES for each in verdicts),
-        PROMISES: int(has_rounds and "format" in facts),
-        CIRCUMSTANCES: int(has_rounds and release >= (0, 3)),
-    }
-    return {name: int(name.endswith(".json")) for name in evidence} | {name: n for name, n in counts.items() if n}
+    verdicts = entries_if_sound(run / VERDICTS)
+    facts = read_object(run / RUN, problems={})
+    cited = [str(name) for each in verdicts if isinstance(each.get("evidence"), list) for name in each["evidence"]]
+    # A JSON file had at least one entry. How many lines a .jsonl file had is unknown.
+    counts = {name: 1 if name.endswith(".json") else 0 for name in cited}
+
+    if own_tests := sum(each.get("component") == TESTS for each in verdicts):
+        counts[OWN_TESTS] = own_tests
+    if conformance := sum(each.get("experiment") == SUITES and each.get("promise") != SUITES for each in verdicts):
+        counts[CONFORMANCE] = conformance
+    has_rounds = any(name.endswith(f"/{ROUND}") for name in cited)
+    if has_rounds and "format" in facts:  # the releases that number their format also store their promises
+        counts[PROMISES] = 1
+    version_numbers = re.findall(r"\d+", str(facts.get("chaosblink")))
+    release = tuple(map(int, version_numbers[:2]))
+    if has_rounds and release >= (0, 3):
+        counts[CIRCUMSTANCES] = 1
+    return counts
 
 
 def _write(run: Path, files: dict[str, int]) -> None:

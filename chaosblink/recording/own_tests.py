@@ -1,4 +1,7 @@
-"""Stores the results of the user's own tests in a run's folder, where they count like promises."""
+"""Stores the results of the user's own pytest tests in a run's folder, where they count like promises.
+
+A promise is a bound that the platform must keep in an experiment. A failed test fails the run as a broken one does.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +25,16 @@ class Result(msgspec.Struct, frozen=True):
     """The experiment that the test ran; TESTS if it names none."""
     seconds: float | None = None
     follows_promises: bool = False
-    """Whether it only repeats that a promise of its experiment was not kept. What excuses that excuses it too."""
+    """Whether it failed only because a promise was not kept. If the user accepts that failure, this one passes too."""
 
 
 def record(
     run: Path, name: str, result: Judgement, message: str = "", experiment: str = "", seconds: float | None = None
 ) -> None:
     """Add a test's result. Several processes may do so at once."""
-    name, message = (text.encode(errors="replace").decode() for text in (name, message))
+    # A test's name or output may contain lone surrogates, which UTF-8 cannot encode.
+    name = name.encode(errors="replace").decode()
+    message = message.encode(errors="replace").decode()
     line = msgspec.json.encode(Result(name, result, message, experiment or TESTS, seconds))
     try:
         with (run / OWN_TESTS).open("ab") as file:

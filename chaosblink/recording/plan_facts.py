@@ -1,4 +1,7 @@
-"""Reads and writes plan.json, which lists the rounds that a run set out to do. A missing round is thus noticed."""
+"""Reads and writes plan.json, which lists the rounds that a run set out to do. A missing round is thus noticed.
+
+A round injects an experiment's fault once. A shard is a run of some experiments that was later combined with others.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ class PlanEntry(TypedDict, total=False):
     round: int  # its number, from 1
     folder: str  # relative to the run's folder
     seed: int  # decides which servers the `any` selectors choose
-    set: int  # the set of servers under fault
+    set: int  # which replica set is under fault, if a product has several
     delay_ms: int  # the last wait before the fault
     command: str  # repeats exactly this round
     repeats: int | None  # the number of the round that this one retries
-    retimes: bool  # it retries a round that the machine left untimed, and may replace that round's late times
+    retimes: bool  # it retries a round in which the machine was too slow, and may replace that round's late times
     false_starts: Sequence[str]  # why earlier starts of this round ended before their fault
 
 
@@ -32,7 +35,7 @@ class PlanFacts(TypedDict, total=False):
     seed: int | list[int | None] | None  # a combined run has one for each shard
     rounds: list[PlanEntry]
     not_run: dict[str, str]  # the experiments that were left out, and why
-    stopped: str  # why the machine has cut the plan short
+    stopped: str  # why the run ended early, if the machine was too slow for it
 
 
 def exists(run: Path) -> bool:

@@ -1,4 +1,8 @@
-"""Reads and writes readiness.json: the conformance rules and the stores' sizes, before and after the fault."""
+"""Reads and writes readiness.json: the conformance rules and the stores' sizes, before and after a round's fault.
+
+A store is one replicated database, and a rule checks its servers' live settings. The two readings are compared later,
+to see whether the fault has broken a rule or destroyed data.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Reads a run's folder into a `Run`, which the verdicts and the report are made from."""
+"""Reads a run's folder into a `Run`, which the verdicts and the report are made from.
+
+A run has experiments, and each of those has rounds: one injection of its fault each, as in `EXPERIMENT/round-01`.
+A combined run was merged from several runs, which are its shards.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,7 @@ class Run:
 
     @property
     def target(self) -> str:
-        """Return the kind of target; `local`, which has the narrower bounds, if run.json does not say."""
+        """Where the platform ran. If run.json does not say, it is `local`, whose promises are the strictest."""
         return str(self.facts.get("target") or "local")
 
     @property
@@ -89,7 +93,8 @@ def read_run(folder: Path, only: str | None = None) -> Run:
     `only` names the one experiment to load.
     """
     problems: dict[str, str] = {}
-    facts, plan = run_facts.read(folder, problems), plan_facts.read(folder, problems)
+    facts = run_facts.read(folder, problems)
+    plan = plan_facts.read(folder, problems)
     not_run = {name: str(why) for name, why in plan.get("not_run", {}).items()}
     places: dict[str, list[RoundPlace]] = {name: [] for name in not_run}
     for place in _places(folder, plan):
@@ -108,17 +113,25 @@ def _places(run: Path, plan: PlanFacts) -> list[RoundPlace]:
     planned_folders = {place.folder for place in planned}
     unplanned = [each for each in sorted(run.glob(ROUND_FOLDERS)) if each.is_dir() and each not in planned_folders]
     retries = [each for each in unplanned if not round_folder.original_of(each, round_facts.read(each))]
-    return [*planned, *(RoundPlace(each, each.parent.name, 0) for each in retries)]
+    return [*planned, *(RoundPlace(each, each.parent.name, number=0) for each in retries)]
 
 
 def check_folder(folder: Path) -> None:
     """Raise PlatformError unless the folder is that of a run which this version can read."""
     if not (run_facts.exists(folder) or plan_facts.exists(folder) or any(folder.glob(ROUND_FOLDERS))):
-        above = [parent for parent in folder.resolve().parents[:2] if run_facts.exists(parent)]
-        below = sorted(file.parent for depth in ("*", "*/*") for file in folder.glob(f"{depth}/{RUN}"))
-        hint = f"; did you mean {(above or below)[-1]}?" if above or below else f": it has no {RUN}"
+        nearby = _run_near(folder)
+        hint = f"; did you mean {nearby}?" if nearby else f": it has no {RUN}"
         raise PlatformError(f"{folder} is not a run's folder{hint}")
     run_facts.read(folder)  # it refuses a newer format
+
+
+def _run_near(folder: Path) -> Path | None:
+    """Return a run up to two levels above a folder, or else the last one by name up to two levels below it."""
+    above = [parent for parent in folder.resolve().parents[:2] if run_facts.exists(parent)]
+    if above:
+        return above[-1]
+    below = [file.parent for depth in ("*", "*/*") for file in folder.glob(f"{depth}/{RUN}")]
+    return max(below, default=None)
 
 
 def is_strict(folder: Path) -> bool:

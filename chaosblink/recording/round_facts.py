@@ -1,4 +1,9 @@
-"""Reads and writes round.json, which says what a round planned, how its clients were set up, and what came of it."""
+"""Reads and writes round.json, which says what a round planned, how its clients were set up, and what came of it.
+
+A round injects one fault while clients work. A store is one replicated database; a product may run as several sets of
+servers, each of which is a store. Patient clients have no deadline. The final reads list what each server holds at the
+end. A platform file describes the user's own servers, and a maintenance is a user's command that replaces the fault.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ class PathFacts(TypedDict, total=False):
     interval_ms: float  # between the starts of two operations
     deadline_ms: float  # the client gives up after this time
     limit_ms: float  # a slower operation is bad, even if it succeeds
-    focus: bool  # the path measures the fault, and is no bystander
+    focus: bool  # the fault is expected to affect this path
 
 
 class Unseen(TypedDict, total=False):
@@ -114,6 +119,9 @@ def update(folder: Path, changes: RoundFacts) -> None:
 
 def upgraded(stored: dict[str, Any]) -> RoundFacts:
     """Return the content of a round.json in today's shape."""
-    if stored.get("described"):  # this one key stood for three, and the first such rounds had no toolkit
-        stored = {"one_set": True, "under_load": False, "toolkit": "under_load" in stored} | stored
+    # Earlier releases marked a round on a platform file with `described`, which implied the three keys below. The first
+    # such rounds did not use the Chaos Toolkit, and can be recognised by their lack of `under_load`.
+    if stored.get("described"):
+        implied = {"one_set": True, "under_load": False, "toolkit": "under_load" in stored}
+        stored = implied | stored
     return cast(RoundFacts, stored)

@@ -1,6 +1,11 @@
 """Loads a round's folder into a `Round`, and upgrades what an earlier release has stored in another shape.
 
-It also writes the two small things that only `load` reads: hold.json, and the ends of the recordings.
+A round injects one fault while clients work. Stock clients are ordinary libraries with their own retries, and patient
+clients have no deadline. The final reads list the ids that each server holds at the end; they show which writes were
+lost. `recording.files` says what each file contains.
+
+This module also writes two small things that are read only when a round is judged: hold.json, which says when the
+fault was allowed to end, and the length of each recording.
 """
 
 from __future__ import annotations
@@ -46,7 +51,8 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
 
 def _read_files(recorded: Round) -> None:
     if (recorded.folder / files.HOLD).exists():
-        recorded.settings["held_until"] = (_required(recorded, files.HOLD, files.read_json_object) or {}).get("until")
+        hold = _required(recorded, files.HOLD, files.read_json_object) or {}
+        recorded.settings["held_until"] = hold.get("until")
     recorded.readiness = readiness.from_json(_optional(recorded, files.READINESS, files.read_json_object) or {})
     recorded.operations = _required(recorded, files.HISTORY, history.read_operations) or []
     recorded.events = traits.filled_in(_required(recorded, files.TIMELINE, history.read_events) or [])
@@ -73,22 +79,28 @@ def _add_stock_writes(recorded: Round) -> None:
 
 def _discount_blind_spots(recorded: Round) -> None:
     """Keep the platform from being blamed for what we could not see or did not record."""
+    # The user's own maintenance may have moved a database, or locked our clients out of it.
     if unseen_stores := recorded.settings.get("unseen"):
         recorded.excused = unseen.locked_out([*recorded.operations, *recorded.applications], unseen_stores)
         recorded.patient = unseen.without_bypasses(recorded.patient, unseen_stores, recorded.t0 or 0)
-    if recorded.settings.get("own_trouble") or _has_lost_writes(recorded):
-        # An id that the history lacks may still be ours, so it must not count as written by no client.
+    if recorded.settings.get("own_trouble") or _history_is_cut_short(recorded):
+        # Our history has gaps. An id that a server holds but the history lacks would wrongly look like a phantom write.
         known = {op.id for op in recorded.written}
         recorded.final_reads = [
             replace(read, ids=[each for each in read.ids if each in known]) for read in recorded.final_reads
         ]
 
 
-def _has_lost_writes(recorded: Round) -> bool:
+def _history_is_cut_short(recorded: Round) -> bool:
     """Return whether a recording of writes has fewer lines than when the round ended."""
     ends = recorded.settings.get("ends", {})
     recordings = {files.HISTORY: recorded.operations, files.PATIENT: recorded.patient}
-    return any(name in ends and len(operations) < ends[name][0] for name, operations in recordings.items())
+    for name, operations in recordings.items():
+        if name in ends:
+            lines_at_end = ends[name][0]  # a stored `End`
+            if len(operations) < lines_at_end:
+                return True
+    return False
 
 
 class HoldFacts(TypedDict):
@@ -115,7 +127,7 @@ def end_of(file: Path) -> End:
     """Return the end of a file of JSON lines, with 0 for what cannot be read."""
     count, checksum = 0, 0
     with suppress(OSError, ValueError, AttributeError), file.open("rb") as lines:
-        [(count, line)] = deque(enumerate(lines, 1), maxlen=1)
+        [(count, line)] = deque(enumerate(lines, 1), maxlen=1)  # only the last line; ValueError if there is none
         last = json.loads(line)
         checksum = zlib.crc32(json.dumps([last.get(key) for key in _IDENTIFYING_KEYS]).encode())
     return End(count, checksum)
@@ -129,17 +141,22 @@ def note_ends(folder: Path) -> None:
 def original_of(folder: Path, facts: Mapping[str, Any]) -> str:
     """Return the folder, relative to the run, of which this round is a copy; empty if it is no copy.
 
-    No two rounds begin in the same nanosecond. If both name their own folder, the first is taken for the original.
+    A copied folder must not count as one more round. `facts` is its round.json, which has the round's start and the
+    folder that it was recorded in. No two rounds begin in the same nanosecond, so the original is a round with the same
+    start that lies in its stated folder. If this round does so too, the first by name is the original.
     """
-    stated, began = Path(str(facts.get("folder", ""))), facts.get("monotonic_ns")
-    if began is None or not stated.parts:
+    stated_folder = Path(str(facts.get("folder", "")))
+    began = facts.get("monotonic_ns")
+    if began is None or not stated_folder.parts:
         return ""
-    candidates = [] if stated.parts == folder.parts[-2:] else [stated]
-    siblings = sorted(folder.parent.glob("round-*"))
-    candidates += [Path(*sibling.parts[-2:]) for sibling in siblings if sibling.name < folder.name]
+    run = folder.parent.parent
+    is_in_stated_folder = stated_folder.parts == folder.parts[-2:]
+    candidates = [] if is_in_stated_folder else [stated_folder]
+    earlier_siblings = [each for each in sorted(folder.parent.glob("round-*")) if each.name < folder.name]
+    candidates += [Path(*sibling.parts[-2:]) for sibling in earlier_siblings]
     for candidate in candidates:
-        other = files.read_object(folder.parent.parent / candidate / files.ROUND, {})
-        if (other.get("monotonic_ns"), other.get("folder")) == (began, str(candidate)):
+        other = files.read_object(run / candidate / files.ROUND, problems={})
+        if other.get("monotonic_ns") == began and other.get("folder") == str(candidate):
             return str(candidate)
     return ""
 

@@ -1,5 +1,9 @@
 """Turns a round's age into named switches, so that a stored run keeps its verdicts and its signature.
 
+A round is the recording of one fault. It may be judged again by a later release, whose rules have changed. The checkers
+therefore ask these switches which rules the round's own release had. A promise is a bound that the platform must keep,
+and a late time is `not timed`, instead of a failure, if a slow machine explains it.
+
 To add a rule that would change a stored verdict, add a switch with the next release, and raise CURRENT.
 """
 
@@ -26,7 +30,7 @@ class RoundRules:
     failed_baseline_excuses: bool = False
     """The fault is not blamed for failures that the platform already had before it."""
     confined_to_its_set: bool = False
-    """A fault in one set of servers cannot keep a promise about another set."""
+    """If a product has several replica sets, a fault in one of them proves nothing about another."""
     refusing_is_down: bool = False
     """An application that refuses every request from the fault on is down, and our credentials are not blamed."""
     full_cores_excuse: bool = False
@@ -54,7 +58,7 @@ class RoundRules:
 
 
 def _release(facts: RoundFacts) -> tuple[int, int]:
-    """Return the release that a round states, or else the latest one whose new key it has."""
+    """Return the release that a round states. Early ones state none, so a key that they introduced gives them away."""
     match facts.get("rules"):
         case [int(major), int(minor)]:
             return major, minor

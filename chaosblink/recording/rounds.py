@@ -4,6 +4,8 @@ A round injects one fault while clients work. Its terms:
 
 - A *path* is one client's route to one store, such as `vault/fresh`.
 - A *store* holds data and has one leader. If a product runs as several *sets* of servers, each set is a store.
+- The *final reads* list the ids that each server holds at the end, and so show which writes were lost.
+- A *promise* is a bound that the platform must keep, and a *checker* judges it from a `Round`.
 - A fault has *bitten* once it is proven to have taken effect. That moment is *t0*.
 - *Timed* clients measure outages. *Patient* ones have no deadline, and look for lost writes and second leaders. *Stock*
   ones are ordinary client libraries with their own pools and retries.
@@ -103,13 +105,14 @@ class Round:
         return [op for op in (*map(self.as_promised, self.operations), *self.patient) if op.writes]
 
     def as_promised(self, timed: Operation) -> Operation:
-        """Return a timed client's write, moved to the path of plain writes if only confirmed writes are promised.
+        """Return a timed client's write under the path by which its loss is judged.
 
-        A confirmed write waits until a replica has it, and a plain one does not.
+        A confirmed write waits until a replica has it, and a plain one does not. If a store has a separate client for
+        confirmed writes, only those must survive. The timed clients' writes then count as plain ones.
         """
         store = store_of(timed.path)
-        is_plain = f"{store}/{CONFIRMED}" in self.settings.get("patient_paths", ())
-        return replace(timed, path=f"{store}/{PLAIN}") if is_plain else timed
+        has_confirming_client = f"{store}/{CONFIRMED}" in self.settings.get("patient_paths", ())
+        return replace(timed, path=f"{store}/{PLAIN}") if has_confirming_client else timed
 
     @property
     def component(self) -> str:
@@ -154,7 +157,7 @@ class Round:
 
     @property
     def unsure(self) -> int:
-        """How much later than recorded the first fault may have hit (ns), as an agent's clock is only known roughly."""
+        """How much later than t0 the first fault may have hit (ns). Another machine's clock is known only roughly."""
         bracket = self.proof.get("bracket") or {"earliest": 0, "latest": 0}
         return int(bracket["latest"] - bracket["earliest"])
 
@@ -166,8 +169,10 @@ class Round:
     @property
     def set_number(self) -> str:
         """The set under fault: `2` for the selector `cache/master@2`. Without `@`, it is the round's `set`, or 1."""
-        named = str(self.settings.get("selector", "")).partition("@")[2].partition(":")[0]
-        return named or str(self.settings.get("set", "1"))
+        selector = str(self.settings.get("selector", ""))
+        after_at = selector.partition("@")[2]
+        number_in_selector = after_at.partition(":")[0]
+        return number_in_selector or str(self.settings.get("set", "1"))
 
     @property
     def led(self) -> str:
@@ -177,7 +182,8 @@ class Round:
     @property
     def store(self) -> str:
         """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
-        return f"{self.led}-{self.set_number}" if self.led == IN_SETS else self.led
+        has_sets = self.led == IN_SETS
+        return f"{self.led}-{self.set_number}" if has_sets else self.led
 
     @property
     def reverted(self) -> int | None:
@@ -199,22 +205,27 @@ class Round:
         return [known for known in self.events if known.kind == "fault" and known.data.get("event") == event]
 
     def paths(self, focus: bool | None = None) -> list[str]:
-        """Return the paths of round.json. With `focus`, return only those in focus (True) or out of focus (False)."""
+        """Return the paths of round.json. `focus` selects those that the fault should (True) or should not affect."""
         known = self.settings.get("paths", {})
         return [name for name, path in known.items() if focus is None or bool(path.get("focus")) is focus]
 
     def stores(self, which: str) -> list[str]:
         """Return the stores that this round's clients write to, selected by `which`.
 
-        `which` is `under-fault`, `bystanders`, `all`, or a list of kinds such as `a,b`. The user's own application is
-        selected only by its name, such as `http-orders`.
+        `which` is `under-fault`, `bystanders`, `all`, or a list of products such as `a,b`. The user's own application
+        is selected only by its name, such as `http-orders`.
         """
         if which.startswith(OWN_PATH):
             return [which] if which in map(store_of, self.paths()) else []
         written = sorted({store_of(path) for path in self.paths() if path != "login" and not path.startswith(OWN_PATH)})
-        if which not in ("under-fault", "bystanders", "all"):
-            return [store for store in written if store.partition("-")[0] in which.split(",")]
-        return [store for store in written if which == "all" or (store == self.store) == (which == "under-fault")]
+        if which == "all":
+            return written
+        if which == "under-fault":
+            return [store for store in written if store == self.store]
+        if which == "bystanders":
+            return [store for store in written if store != self.store]
+        products = which.split(",")
+        return [store for store in written if store.partition("-")[0] in products]
 
     def named(self, template: str) -> str:
         """Fill in `{store}`, `{component}` and `{set}` in a path of promises.yaml."""
@@ -237,7 +248,9 @@ class Round:
     def clients(self) -> dict[str, Client]:
         """The probers, stock clients and Locust by path. They decide availability, while `written` decides loss."""
         paths = self.settings.get("paths", {})
-        return gathered(paths, self.operations, self.applications, self.load or (), self.excused, bool(self.arrivals))
+        return gathered(
+            paths, self.operations, self.applications, self.load or (), self.excused, arrives=bool(self.arrivals)
+        )
 
     def users_of(self, path: str) -> list[Client]:
         """Return the clients that a promise about this path covers; for logins, that includes Locust."""

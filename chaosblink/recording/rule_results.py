@@ -1,7 +1,8 @@
 """What the conformance rules found, as it is stored and reported (docs/reference/rules.md).
 
 A rule inspects the live settings and state of a component's servers, and answers a part of one of the four QUESTIONS
-about the next failover. No fault is injected for it.
+about the next failover. No fault is injected for it. The results for one store (a replicated database) add up to a
+forecast: whether it is READY to fail over, and which successor would take over.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class RuleResult:
     title: str
     """What holds if the rule passes."""
     status: str
-    """UNKNOWN if a server gave no answer, and NOT_CHECKED if the account or the place does not allow the question."""
+    """UNKNOWN if a server gave no answer, and NOT_CHECKED if we lack the rights or the access to ask."""
     why: str = ""
     """What is wrong, why the rule was not checked, or the user's reason for turning it off."""
     effect: str = ""
@@ -79,13 +80,13 @@ class RuleResult:
     leaders: tuple[str, ...] = field(default=(), compare=False)
     successors: tuple[Successor, ...] = field(default=(), compare=False)
     unexamined: tuple[str, ...] = field(default=(), compare=False)
-    """What matters to the rule, but no reading shows."""
+    """What matters to the rule, but cannot be read from the servers."""
     findings: tuple[str, ...] = field(default=(), compare=False)
     """Each thing that is wrong, if the rule fails; `why` joins them."""
     not_understood: tuple[str, ...] = field(default=(), compare=False)
     """The settings and states that no rule judges. With one, the status is at best NOT_CHECKED."""
     assumed: tuple[str, ...] = field(default=(), compare=False)
-    """The conditions for the failover that no reading shows."""
+    """The conditions that the forecast takes for granted, because the servers do not show them."""
 
     @property
     def is_vital(self) -> bool:
@@ -94,7 +95,8 @@ class RuleResult:
 
     def line(self) -> str:
         """Return the cause, the effect and the remedy in one line."""
-        effect, fix = self.effect and f", so {self.effect}", self.fix and f"; {self.fix}"
+        effect = f", so {self.effect}" if self.effect else ""
+        fix = f"; {self.fix}" if self.fix else ""
         return f"{self.component}: {self.why or self.title}{effect}{fix}"
 
 

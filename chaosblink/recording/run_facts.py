@@ -1,4 +1,8 @@
-"""Reads and writes run.json, which says what a run tested, by which command and on which machine."""
+"""Reads and writes run.json, which says what a run tested, by which command and on which machine.
+
+A run executes chaos experiments on a target: the place where the platform runs. A platform file describes the user's
+own servers. A combined run was merged from several runs, which are its shards.
+"""
 
 from __future__ import annotations
 
@@ -87,6 +91,8 @@ def update(run: Path, changes: RunFacts) -> None:
 
 
 def _upgraded(facts: dict[str, Any]) -> RunFacts:
+    """Return the content of a run.json of any release in today's shape."""
+    # A plug-in that brings a platform registers it under the entry point `promises`.
     for platform in plugins.every("promises").values():
         if hasattr(platform, "completed"):  # a plug-in may fill in facts that its earlier releases lack
             facts = platform.completed(facts)

@@ -1,7 +1,10 @@
 """Defines a run's snapshot: its figures and conditions without its recordings, as figures.json stores them.
 
-A later run needs nothing else to compare itself with it. Early releases stored fewer fields. The properties of
-`Snapshot` make up for those, so that no other module asks how old a snapshot is.
+A later run needs nothing else to use this one as its baseline. A promise is a bound that the platform must keep, a
+round is one repetition of an experiment, and a held request is one that waits for an answer without failing.
+
+Early releases stored fewer fields. A baseline is copied into each later run as it was read, so those fields stay empty,
+and the properties of `Snapshot` make up for them. No other module asks how old a snapshot is.
 """
 
 from __future__ import annotations
@@ -26,6 +29,8 @@ GENERATED_VALUES = ("tls.caBundle", "tls.caChecksum", "tls.certificates")
 """Values that every installation generates anew."""
 WITH_HELD, WITHOUT_HELD = "with held requests", "without held requests"
 """The two ways to measure an outage. Releases before 0.8.0 counted only the time in which requests failed."""
+_AMOUNT_OF_LOAD = re.compile(r"([0-9.]+) (requests|probes|%)")
+"""Matches `40 requests`, `2.5 probes` or `35 %` in the words for a load."""
 Stored = TypeVar("Stored")
 
 
@@ -68,7 +73,7 @@ class Figure:
 
 @dataclass(frozen=True, slots=True)
 class Experiment:
-    """An experiment's row on the first page, and the conditions in its median round (`checkers/machine.py`)."""
+    """An experiment's row on the report's first page, and the state of our machine in its median round."""
 
     title: str
     answers: dict[str, str]
@@ -104,6 +109,7 @@ class Snapshot:
     rates: dict[str, str] = field(default_factory=dict)
     """The load that the clients caused; empty if it was not recorded."""
     logins_through: str = ""
+    """The pages through which the simulated users logged in."""
     subject: str = ""
     """The commit or version that was tested; `commit` is that of BlinkChaos."""
     capacity: float | None = None
@@ -136,8 +142,11 @@ class Snapshot:
     @property
     def load(self) -> dict[str, str]:
         """The run's rates. Releases that did not record them used fixed ones, which were halved in a cluster."""
-        users, pace = ("1", "2") if is_cluster(self.target) else ("2", "1")
-        return self.rates or {"Locust users": users, "pace": pace}
+        if self.rates:
+            return self.rates
+        if is_cluster(self.target):
+            return {"Locust users": "1", "pace": "2"}  # `pace` multiplies the time between two probes
+        return {"Locust users": "2", "pace": "1"}
 
     @property
     def offered_rate(self) -> float | None:
@@ -149,9 +158,14 @@ class Snapshot:
 
 def rate_in(load: str, capacity: float | None = None) -> float:
     """Return the lowest requests a second in the words for a load, or 0. A share counts only with its `capacity`."""
-    amounts = re.findall(r"([0-9.]+) (requests|probes|%)", load)
-    rates = [round(float(n) * (capacity or 0) / 100, 1) if unit == "%" else float(n) for n, unit in amounts]
-    return min(filter(None, rates), default=0)
+    rates = []
+    for number, unit in _AMOUNT_OF_LOAD.findall(load):
+        rate = float(number)
+        if unit == "%":
+            rate = round(rate * (capacity or 0) / 100, 1)
+        if rate:
+            rates.append(rate)
+    return min(rates, default=0)
 
 
 def headline_of(verdicts: Iterable[str]) -> str:
@@ -163,7 +177,7 @@ def headline_of(verdicts: Iterable[str]) -> str:
 
 def other_rates(old: dict[str, str], new: dict[str, str]) -> list[str]:
     """Name the rates that both runs recorded and that differ."""
-    return [name for name in new if old.get(name, new[name]) != new[name]]
+    return [name for name in new if name in old and old[name] != new[name]]
 
 
 def started(wall: str) -> float:

@@ -1,10 +1,11 @@
-"""Adds the stock clients' writes to those that are compared with the final reads.
-
-These clients outlive a round and retry by themselves. We therefore look only for the writes that were acknowledged
-before the servers were read, and ignore their other writes.
+"""Adds the stock clients' writes to those that are checked for loss.
 
 Stock clients are ordinary client libraries with their own pools and retries. A final read lists the ids that one server
-holds at the end of a round.
+of a store (a replicated database) holds after a fault. The ids of the stock clients are read separately, as
+`stock_reads`, and `round_folder.load` merges the two with this module.
+
+These clients keep writing while the servers are read, and retry by themselves. We therefore look only for the writes
+that were acknowledged before the reading began, and ignore their other writes.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace
+from math import inf
 
 from chaosblink.history import STOCK_ID, FinalRead, Operation, store_of
 
@@ -25,7 +27,7 @@ def looked_for(applications: Iterable[Operation], stock_reads: list[FinalRead]) 
     """Return the acknowledged writes that must be in `stock_reads`; all of them for a store that was not read."""
     read_at = {read.store: read.at for read in stock_reads}
     acknowledged = (op for op in applications if op.outcome == "ok" and is_stock(op))
-    return [op for op in acknowledged if op.end <= read_at.get(store_of(op.path), op.end)]
+    return [op for op in acknowledged if op.end <= read_at.get(store_of(op.path), inf)]
 
 
 def not_looked_for(applications: Iterable[Operation]) -> Counter[str]:
@@ -39,18 +41,20 @@ def merged(reads: list[FinalRead], stock_reads: list[FinalRead], wanted: list[Op
     A read becomes incomplete if the stock clients' writes could not be read on its server.
     """
     by_server = {(read.store, read.instance): read for read in stock_reads}
-    by_store: dict[str, set[str]] = {}
+    wanted_by_store: dict[str, set[str]] = {}
     for op in wanted:
-        by_store.setdefault(store_of(op.path), set()).add(op.id)
+        wanted_by_store.setdefault(store_of(op.path), set()).add(op.id)
 
     def with_stock(read: FinalRead) -> FinalRead:
-        ids, stock = by_store.get(read.store), by_server.get((read.store, read.instance))
-        if not ids or not read.complete:
+        wanted_ids = wanted_by_store.get(read.store)
+        if not wanted_ids or not read.complete:
             return read
-        if not (stock and stock.complete):
-            why = f"the stock clients' writes were not read{f': {stock.why}' if stock else ''}"
-            return replace(read, complete=False, why=why)
-        held, removed = (sorted(ids.intersection(each)) for each in (stock.ids, stock.removed))
+        stock = by_server.get((read.store, read.instance))
+        if not stock or not stock.complete:
+            cause = f": {stock.why}" if stock else ""
+            return replace(read, complete=False, why=f"the stock clients' writes were not read{cause}")
+        held = sorted(wanted_ids.intersection(stock.ids))
+        removed = sorted(wanted_ids.intersection(stock.removed))
         why = read.removed_why or (stock.removed_why if removed else "")
         return replace(read, ids=read.ids + held, removed=read.removed + removed, removed_why=why)
 

@@ -1,5 +1,8 @@
 """Reads and writes the promises in a run's folder, so that a later change to a bound leaves its verdicts alone.
 
+A promise is a bound that the platform must keep. A run's *own* promises are those that it was first judged by. With
+`report --promises FILE`, the user can ask for others. These *asked* ones are stored beside them, and apply instead.
+
 `judgement.promises` defines and checks an entry, because users write the same entries in their own files.
 """
 
@@ -54,9 +57,14 @@ def _write(file: Path, content: Mapping[str, Any]) -> None:
 
 
 def upgraded(entry: Entry) -> dict[str, Any]:
-    """Return a stored promise in today's shape. Hosts once had the cluster's bound, and a reason began with its key."""
-    key = re.match(r"[\w.-]*(?:back|redundant)_within", entry["reason"])
-    return {"on_hosts": entry.get("in_cluster"), "bound_key": key and key[0], **entry}
+    """Return a stored promise with the two fields that earlier releases lack.
+
+    They used the bound for a cluster on plain hosts too. They named the setting behind a bound only at the start of the
+    promise's reason, as in `redis.back_within ...`.
+    """
+    setting = re.match(r"[\w.-]*(?:back|redundant)_within", entry["reason"])
+    defaults = {"on_hosts": entry.get("in_cluster"), "bound_key": setting[0] if setting else None}
+    return {**defaults, **entry}
 
 
 def bounds_in_verdicts(run: Path) -> dict[str, float | None]:

@@ -1,4 +1,7 @@
-"""Reads and writes a run's summary.json. It holds the words of the first page, so `report` defines its type."""
+"""Reads and writes a run's summary.json, which holds the words of the report's first page.
+
+The caller passes the dataclass, because the package `report` defines it, and this package must not import that one.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,16 @@ def read(run: Path, record: type[T]) -> T:
 
 
 def with_flags(stored: Any) -> Any:
-    """Give each cell of the table the flags that early releases stored only as words."""
+    """Return a summary, or any part of it, with two flags added to each cell of its table of faults.
+
+    Early releases had no flags, and stored only the words `not measured` and `no limit`. Stored flags stay.
+    """
     if isinstance(stored, list):
         return [*map(with_flags, stored)]
     if not isinstance(stored, dict):
         return stored
-    if {"measured", "promised", "verdict"} <= stored.keys():
+    is_cell = {"measured", "promised", "verdict"} <= stored.keys()
+    if is_cell:
         shown = stored.get("figure") or stored["measured"]
         return {"is_measured": shown != "not measured", "is_unlimited": stored.get("limit") == "no limit"} | stored
     return {key: with_flags(value) for key, value in stored.items()}

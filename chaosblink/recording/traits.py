@@ -1,6 +1,11 @@
 """What a fault declares about itself, so that no other module needs to know it by name.
 
-A round's timeline keeps the main traits, so that a run is judged alike without the package that injected its fault.
+A fault is a plug-in class, such as `kill`, and its victim is the server that it hits. A platform file describes the
+user's own servers, and the user must consent to each fault on them. A storm is a random sequence of faults, in waves,
+which it draws from a shuffled deck of cards. An agent is our privileged pod on a Kubernetes node.
+
+The timeline of a round (one injection) keeps the main traits in its event `bitten`, which says that the fault has taken
+effect. A run is thus judged alike without the package that injected its fault.
 """
 
 from __future__ import annotations
@@ -52,7 +57,7 @@ class Traits:
     """What it does to a disk. Its undo then waits until the victims work, which is not part of the fault."""
 
     done: str = ""
-    """What happens to a victim, as in `killed`. With it, a platform file gets experiments that take servers away."""
+    """What happens to a victim, as in `killed`. If it is set, we generate experiments that take servers away."""
     way: str = ""
     """The end of those experiments' names, if it is not the fault's name."""
     splits: bool = False
@@ -81,8 +86,10 @@ class Traits:
 
 def declared(fault: str) -> Traits | None:
     """Return a fault's traits; None if its class declares none, or it is not installed."""
-    is_installed = fault in plugins.installed("faults")
-    return getattr(plugins.load("faults", fault), "__dict__", {}).get("traits") if is_installed else None
+    if fault not in plugins.installed("faults"):
+        return None
+    own_attributes = getattr(plugins.load("faults", fault), "__dict__", {})  # without the inherited ones
+    return own_attributes.get("traits")
 
 
 def of(fault: str) -> Traits:
@@ -91,9 +98,9 @@ def of(fault: str) -> Traits:
 
 
 def of_engine() -> dict[str, Traits]:
-    """Return the traits of the engine's own faults, in order of name. This imports a cluster's client."""
-    points = sorted(plugins.installed("faults").items())
-    return {name: of(name) for name, point in points if point.module.startswith("chaosblink.")}
+    """Return the traits of the engine's own faults, in order of name. It is slow: they import Kubernetes' client."""
+    entry_points = sorted(plugins.installed("faults").items())
+    return {name: of(name) for name, entry_point in entry_points if entry_point.module.startswith("chaosblink.")}
 
 
 def of_agents() -> list[str]:
@@ -131,9 +138,11 @@ def filled_in(events: Iterable[Event]) -> list[Event]:
     """Return a timeline in which every fault that took effect has traits. Early releases recorded only its name."""
 
     def upgraded(event: Event) -> Event:
-        if event.kind != "fault" or event.data.get("event") != "bitten" or _recorded(event):
+        took_effect = event.kind == "fault" and event.data.get("event") == "bitten"
+        if not took_effect or _recorded(event):
             return event
-        return replace(event, data=event.data | _as_event_data(_implied_by(str(event.data.get("fault")))))
+        implied = _implied_by(str(event.data.get("fault")))
+        return replace(event, data=event.data | _as_event_data(implied))
 
     return [*map(upgraded, events)]
 
@@ -152,7 +161,7 @@ def _recorded(bitten: Event) -> Traits | None:
 
 
 def _implied_by(fault: str) -> Traits:
-    """Return the traits that a fault's name implies."""
+    """Return the traits that a fault's name implies, for a timeline that has none."""
     removes: Literal["", "server", "pod", "node", "other"] = ""
     if re.search("delete|drain", fault):
         removes = "pod"

@@ -1,6 +1,8 @@
-"""Finds the operations that say nothing about a store, because a maintenance has moved it or locked us out.
+"""Finds the operations that say nothing about a database, because a maintenance has moved it or locked us out.
 
-The maintenance is the user's own command, which a round watches. `unseen` is the key of round.json with those stores.
+A maintenance is the user's own command, such as an upgrade, which we watch in place of a fault. The platform must not
+be blamed if only our clients lose sight of it. `unseen` describes those databases by component, such as `postgresql`.
+An operation's path names its client and its route, as in `postgresql/fresh`.
 """
 
 from __future__ import annotations
@@ -21,8 +23,9 @@ def locked_out(operations: list[Operation], unseen: Mapping[str, Unseen]) -> fro
     for component, facts in unseen.items():
         own = [op for op in operations if _component(op) == component]
         final_failures = [op for of_path in by_path(own).values() for op in _final_failures(of_path)]
-        since = min((op.start for op in final_failures if op.reason in facts.get("errors", ())), default=inf)
-        ids |= {op.id for op in own if op.end > since}
+        refusals = [op for op in final_failures if op.reason in facts.get("errors", ())]
+        locked_out_at = min((op.start for op in refusals), default=inf)
+        ids |= {op.id for op in own if op.end > locked_out_at}
     return frozenset(ids)
 
 
@@ -34,15 +37,19 @@ def _final_failures(operations: list[Operation]) -> list[Operation]:
 def without_bypasses(writes: list[Operation], unseen: Mapping[str, Unseen], t0: int) -> list[Operation]:
     """Return the writes, with those marked as unknown that bypassed the service of a store which has moved.
 
-    Our direct writer stays with the old servers after the maintenance began at `t0` (ns). Users do not.
+    One of our clients connects to the servers directly, and so keeps writing to the old ones after the maintenance has
+    begun at `t0` (ns). Real users follow the service, so the new servers need not have those writes.
     """
     moved = [name for name, facts in unseen.items() if "moved_to" in facts]
+    if not moved:
+        return writes
 
     def bypassed(op: Operation) -> bool:
         return op.outcome == "ok" and op.end > t0 and kind_of(op.path) == DIRECT and _component(op) in moved
 
-    return [replace(op, outcome="unknown", server="") if bypassed(op) else op for op in writes] if moved else writes
+    return [replace(op, outcome="unknown", server="") if bypassed(op) else op for op in writes]
 
 
 def _component(op: Operation) -> str:
+    """Return `redis` for an operation on the path `redis-2/fresh`."""
     return store_of(op.path).partition("-")[0]

@@ -1,7 +1,9 @@
 """Defines the verdict on one promise, and reads and writes the three files of a run that hold verdicts.
 
-A checker returns a `Finding` for one round. `judgement.verdicts` combines the findings of all rounds into a `Verdict`,
-which every output then uses. Conformance tests and the user's own tests get a `Verdict` too.
+A promise is a bound that the platform must keep, such as the longest outage. A round is one injection of a
+fault, and it is called an attempt if it was retried. A checker judges one promise in one round, and returns a `Finding`
+with facts: what it saw, as fields. `judgement.verdicts` combines the findings of all rounds into a `Verdict`, which
+every output then uses. Conformance tests and the user's own tests get a `Verdict` too.
 """
 
 from __future__ import annotations
@@ -57,11 +59,13 @@ class StoredFact(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     round: int | None = None
     what: str
+    """Its kind: the name of a member of `checkers.facts.What`, in lower case. The kind decides which fields are set."""
     clients: Sequence[str] = ()
     server: str = ""
     other: str = ""
     count: int | None = None
     of: int | None = None
+    """The total that `count` is a part of."""
     ms: float | None = None
     was_ms: float | None = None
     limit_ms: float | None = None
@@ -126,8 +130,9 @@ class Measured:
 
     def to_json(self) -> dict[str, Any]:
         """Return the four figures, and the other fields unless they have their defaults."""
-        figures, defaults = ("rounds", "median", "max", "n"), asdict(Measured())
-        return {name: value for name, value in asdict(self).items() if name in figures or value != defaults[name]}
+        always_stored = ("rounds", "median", "max", "n")
+        defaults = asdict(Measured())
+        return {name: value for name, value in asdict(self).items() if name in always_stored or value != defaults[name]}
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,7 +181,20 @@ class Verdict:
     @classmethod
     def without_figures(cls, experiment: str, promise: str, sentence: str, verdict: Judgement, why: str) -> Verdict:
         """Return a verdict that rests on no measurement."""
-        return cls(experiment, promise, sentence, "", None, None, "", Measured(), verdict, why, [], "")
+        return cls(
+            experiment=experiment,
+            promise=promise,
+            sentence=sentence,
+            component="",
+            bound=None,
+            configured_bound=None,
+            unit="",
+            measured=Measured(),
+            verdict=verdict,
+            why=why,
+            evidence=[],
+            reproduce="",
+        )
 
     @property
     def key(self) -> str:
@@ -223,7 +241,8 @@ class Verdict:
     @property
     def is_conformance(self) -> bool:
         """Whether it is that of a conformance test. A user's experiment of that name has rounds."""
-        return self.experiment == SUITES and ROUND not in str(self.evidence)
+        cites_a_round = ROUND in str(self.evidence)
+        return self.experiment == SUITES and not cites_a_round
 
     @property
     def is_for_other_platforms(self) -> bool:
@@ -290,7 +309,8 @@ def from_json(entry: Mapping[str, Any]) -> Verdict:
 
 
 def _word(entry: Mapping[str, Any]) -> str:
-    return word if (word := str(entry.get("verdict"))) in ORDER else UNKNOWN
+    word = str(entry.get("verdict"))
+    return word if word in ORDER else UNKNOWN
 
 
 def _measured(entry: Mapping[str, Any]) -> Measured:
@@ -304,11 +324,12 @@ def _measured(entry: Mapping[str, Any]) -> Measured:
 _FOR_OTHER_PLATFORMS = re.compile(
     r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp"
 )
-_REASON_OF_ROUND = re.compile(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)")
-_LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
+_REASON_OF_ROUND = re.compile(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)")  # `round 1: ...; round 2: ...`
+_LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")  # `3 lost`, but not `0 of 9 lost`
 
 
 def _facts_in(why: str) -> list[StoredFact]:
+    """Return the facts that can be parsed from the reason of an early release's verdict."""
     if _FOR_OTHER_PLATFORMS.match(why):
         return [StoredFact(what="does_not_apply", text=why, is_inferred=True)]
     facts = []
@@ -319,7 +340,7 @@ def _facts_in(why: str) -> list[StoredFact]:
 
 
 def says_lost(why: str) -> bool:
-    """Return whether a reason without facts says that writes are missing, and not that there are too many."""
+    """Return whether the reason of an early release's verdict, which has no facts, reports lost writes."""
     return bool(_LOST.search(why))
 
 
@@ -348,8 +369,9 @@ def merge_tests(files: Iterable[Path], into: Path) -> None:
     """Write each conformance test of several files once, with its worst verdict."""
     worst: dict[str, dict[str, Any]] = {}
     for entry in (entry for file in files for entry in _entries(file)):
-        both = worst.get(entry["promise"], entry), entry
-        worst[entry["promise"]] = min(both, key=lambda each: ORDER.index(_word(each)))
+        test = entry["promise"]
+        if test not in worst or ORDER.index(_word(entry)) < ORDER.index(_word(worst[test])):
+            worst[test] = entry
     text_files.write_text(into, json.dumps([*worst.values()], indent=1) + "\n")
 
 

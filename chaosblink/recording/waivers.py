@@ -1,4 +1,4 @@
-"""Defines the two ways to accept a broken promise for a time.
+"""Defines the two ways to accept a broken promise, which is a bound that the platform has not kept, for a time.
 
 A `Waiver` is part of a signed release decision. A `KnownFailure` is an entry of the list that a team passes to
 `run --known`, so that CI stays green. Signing a run turns its known failures into waivers.
@@ -41,7 +41,10 @@ class Waiver:
 
 
 class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One entry of a team's list for `--known`. It covers only one `verdict`; `fail` includes not timed."""
+    """One entry of a team's list for `--known`.
+
+    It accepts only one `verdict`. `fail` also accepts a time that a slow machine kept us from judging.
+    """
 
     promise: str | tuple[str, ...]
     until: date
@@ -50,7 +53,7 @@ class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
     ceiling: int | float | str | None = None
     """The worst figure that a round may have: a number in the promise's unit, or a duration such as `7s`.
 
-    If the promise counts lost writes or slow clients, a duration limits its `Harm`.
+    If the promise counts lost writes or slow clients, a duration limits for how long that went on.
     """
 
     def __post_init__(self) -> None:
