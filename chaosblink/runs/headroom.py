@@ -1,4 +1,8 @@
-"""Tells whether a platform has room for a fault: steady latencies, and idle CPU if it shares our machine."""
+"""Tells whether a platform has room for a fault: steady latencies, and idle CPU if it shares our machine.
+
+A run asks this before it injects a fault, so that the fault is not blamed for an overload that had already begun.
+Only probers are examined, which are the clients that start operations at a fixed rate.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,8 @@ from chaosblink.judgement.checkers.slowness import SPARE_SHARE
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
 from chaosblink.recording.clients import Client
 
+STRETCH_NS = SHORTEST_NS
+"""Latencies and idle CPU are summed up over stretches of this length, 3 s."""
 RISE, JITTER_MS = 2.0, 50.0
 """A latency is steady while its median is at most this multiple of its recent best, plus this time."""
 RECENT_NS = 2 * LONGEST_NS
@@ -22,7 +28,7 @@ SAMPLES = 5
 
 
 class Headroom:
-    """Follows the observer's samples of this machine. There are none if the servers run elsewhere."""
+    """Follows the samples of this machine's CPU in a timeline file. There are none if the servers run elsewhere."""
 
     def __init__(self, timeline: Path) -> None:
         self._timeline = Tail(timeline)
@@ -35,22 +41,35 @@ class Headroom:
         return rising + self._busy()
 
     def _busy(self) -> list[str]:
+        """Return one reason if the cores were nearly full in the last stretch; none otherwise."""
         samples = (line for line in self._timeline.new_lines() if line["kind"] == MACHINE)
         self._idle.extend((line["at"], line["data"]["idle"]) for line in samples)
-        while self._idle and self._idle[0][0] < time.monotonic_ns() - SHORTEST_NS:
+        while self._idle and self._idle[0][0] < time.monotonic_ns() - STRETCH_NS:
             self._idle.popleft()
-        idle = fmean([share for _, share in self._idle] or [1])
+        if not self._idle:
+            return []
+        idle = fmean(share for _, share in self._idle)
         return [f"this machine's cores are only {idle:.0%} idle"] if idle < SPARE_SHARE else []
 
 
 def _slowing_down(client: Client) -> str:
     """Say how a client's latency has risen in the last 3 s, compared with earlier stretches; empty if it has not."""
     newest_first = sorted((op for op in client.operations if op.outcome == "ok"), key=lambda op: -op.end)
-    ages = [newest_first[0].end - op.end for op in newest_first]
-    took_ms = [(op.end - op.start) / 1e6 for op, age in zip(newest_first, ages, strict=True) if age < RECENT_NS]
-    per_stretch = max(SAMPLES, sum(age < SHORTEST_NS for age in ages))
-    starts = range(0, len(took_ms) - per_stretch + 1, per_stretch)
-    medians = [median(took_ms[start : start + per_stretch]) for start in starts]
-    if not medians or medians[0] <= RISE * min(medians) + JITTER_MS:
+    if not newest_first:
         return ""
-    return f"{client.title} has slowed down from {min(medians):.0f} to {medians[0]:.0f} ms"
+    last_end = newest_first[0].end
+    latencies_ms = [(op.end - op.start) / 1e6 for op in newest_first if last_end - op.end < RECENT_NS]
+
+    # Cut the latencies into whole groups, each with as many operations as the last stretch has.
+    in_last_stretch = sum(last_end - op.end < STRETCH_NS for op in newest_first)
+    group_size = max(SAMPLES, in_last_stretch)
+    starts = range(0, len(latencies_ms) - group_size + 1, group_size)
+    medians_ms = [median(latencies_ms[start : start + group_size]) for start in starts]
+    if not medians_ms:
+        return ""
+
+    latest_ms = medians_ms[0]
+    best_ms = min(medians_ms)
+    if latest_ms <= RISE * best_ms + JITTER_MS:
+        return ""
+    return f"{client.title} has slowed down from {best_ms:.0f} to {latest_ms:.0f} ms"

@@ -1,8 +1,10 @@
 """Decides when a leader's fault may end: every client is served without the victim, or the bound has clearly passed.
 
+The victim is the server that the fault hits. The bound is the longest outage that the user's promises allow.
+
 The Chaos Toolkit injects and undoes the fault, but only the run sees the clients. The two talk through files:
 
-1. After the injection, the experiment's probe `clients_are_served` creates `awaited(HOLD)`, and waits.
+1. After the injection, the experiment's probe `clients_are_served` creates the marker file `awaited(HOLD)`, and waits.
 2. The run calls `Hold.tend` again and again, which looks at the clients.
 3. When the fault may end, `tend` writes the file HOLD. The probe returns, and the toolkit undoes the fault.
 """
@@ -34,11 +36,15 @@ class Hold:
     ) -> None:
         """Prepare for the round in `folder`, whose promises allow an outage of `bound_s`.
 
-        `slowest_ms` is the longest interval of any prober. `patience_s` replaces the wait for twice the bound.
+        `slowest_ms` is the longest interval between two probes of a client. If service does not return, the fault ends
+        after twice the bound, or after `patience_s` if that is given.
         """
-        self._folder, self._watch = folder, watch
-        self._bound_s, self._patience_s = bound_s, patience_s
-        self._proof_ns = max(LONGEST_NS, int((FEWEST + 1) * slowest_ms * 1e6))
+        self._folder = folder
+        self._watch = watch
+        self._bound_s = bound_s
+        self._patience_s = patience_s
+        fewest_probes_ns = int((FEWEST + 1) * slowest_ms * 1e6)  # a client needs FEWEST successes in a row
+        self._proof_ns = max(LONGEST_NS, fewest_probes_ns)
         """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()
         self._asked_at = 0
@@ -47,15 +53,13 @@ class Hold:
         self._next_look = 0
         self.ended = 0
         """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
-        for_pytest.announce(folder)
+        for_pytest.announce(folder)  # a test's `with chaos.during(...)` block may be waiting for this round
 
-    def tend(
-        self, needs_time: Callable[[], bool] = lambda: False, giving_up: Callable[[], object] = lambda: None
-    ) -> list[str]:
+    def tend(self, giving_up: Callable[[], object] = lambda: None) -> list[str]:
         """Look at the clients once, and let the fault end if it is time.
 
         If the fault ends although clients are not served, call `giving_up` first, and return what is wrong with each.
-        Every other call returns an empty list. While `needs_time` returns true, the deadline does not apply.
+        Every other call returns an empty list.
         """
         now = time.monotonic_ns()
         if self.ended or now < self._next_look or not awaited(self._folder / HOLD).exists():
@@ -65,7 +69,7 @@ class Hold:
             self._start_waiting(now)
 
         unserved = self._watch.unserved(self._asked_at, self._victims)
-        if unserved and (now < self._deadline or needs_time()):
+        if unserved and now < self._deadline:
             return []
         if for_pytest.keeps_fault(unserved):  # a test's `with chaos.during(...)` block is still running
             return []
@@ -77,7 +81,7 @@ class Hold:
     def _start_waiting(self, now: int) -> None:
         """Read from the timeline which servers the fault hit and when, and set the deadline."""
         events = (Event(**line) for line in Tail(self._folder / TIMELINE, from_start=True).new_lines())
-        hits = [event for event in events if event.data.get("event") == "bitten"]
+        hits = [event for event in events if event.data.get("event") == "bitten"]  # the fault has taken effect
         self._victims = {name for hit in hits for name in hit.data["victims"]}
         self._asked_at = now
         if self._patience_s is None:
@@ -94,7 +98,10 @@ class Hold:
 
 
 def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ()) -> float:
-    """Return the longest outage that an experiment's promises allow, or the longest bound of `checkers`; else 0."""
+    """Return the longest outage or recovery that an experiment's promises allow on this target; 0 without a bound.
+
+    A checker is the function that judges a promise. If `checkers` names some, their promises count instead.
+    """
 
     def counts(name: str) -> bool:
         return name in checkers if checkers else checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY)
@@ -105,5 +112,8 @@ def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collectio
 
 def timed_from_its_end(run: Path, experiment: str) -> bool:
     """Return whether a promise about this experiment measures its time from the end of the fault."""
-    about = [promise for promise in promises.of_run(run) if experiment in promise.experiments]
-    return any(checker(each.checker).kind is Kind.RECOVERY or each.arguments.get("since") == "heal" for each in about)
+    return any(
+        checker(promise.checker).kind is Kind.RECOVERY or promise.arguments.get("since") == "heal"
+        for promise in promises.of_run(run)
+        if experiment in promise.experiments
+    )

@@ -1,7 +1,13 @@
 """Reads a round's recordings while they are written, and tells the run when its clients are in normal service.
 
-A client is in normal service once it has had a *window*: about 50 good operations in a row (`checkers.windows`).
-*Probers* start operations at a fixed rate. *Stock* clients and Locust's users wait for each answer.
+A round injects one fault while clients work. It asks this module before the fault, and again until the recovery.
+
+- A *path* names one client and its route to a database, such as `redis-2/fresh`.
+- *Probers* start operations at a fixed rate. The *writers* are probers that run for only one round.
+- *Stock* clients (ordinary libraries with their own retries) and Locust's users wait for each answer.
+- A client is in normal service once it has had a *window*: about 50 good operations in a row (`checkers.windows`).
+
+Times are ns of the monotonic clock, unless their name says otherwise.
 """
 
 from __future__ import annotations
@@ -41,8 +47,11 @@ class Watch:
 
     def __init__(self, probes: list[Path], stock: Path, load: Path) -> None:
         """Follow the files of the probers, of the stock clients and of Locust from now on."""
-        self._probe_files, self._stock_file, self._load_file = [*map(Tail, probes)], Tail(stock), Tail(load)
+        self._probe_files = [Tail(file) for file in probes]
+        self._stock_file = Tail(stock)
+        self._load_file = Tail(load)
         self._paths: dict[str, Mapping[str, Any]] = {}
+        """The interval and the time limits of each path."""
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
         self._load: list[Operation] = []
@@ -50,7 +59,10 @@ class Watch:
         """The components that refuse our clients, which are therefore not waited for."""
         self._numbers = count()
         """Numbers Locust's requests, which have no id."""
-        self._fault_begun, self._recovery_from = 0, time.monotonic_ns()
+        self._fault_begun = 0
+        """When the latest fault was asked for; 0 before the first."""
+        self._recovery_from = time.monotonic_ns()
+        """Only operations that start later count towards a window."""
 
     def expect(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
         """Watch these paths of round.json; the round's writers are about to append to `history`."""
@@ -62,7 +74,7 @@ class Watch:
         self.clients()  # reads their last lines
         self._paths = {path: stated for path, stated in self._paths.items() if path not in paths}
         self._probes = [op for op in self._probes if op.path not in paths]
-        self._probe_files.pop()
+        self._probe_files.pop()  # the file that `expect` has added
 
     def ignore(self, components: Collection[str]) -> None:
         """Stop waiting for the clients of these components."""
@@ -70,14 +82,15 @@ class Watch:
 
     def hit(self, begun: int, since: int) -> None:
         """Note that a fault was asked for at `begun`, and that a recovery counts from `since` (ns)."""
-        self._fault_begun, self._recovery_from = begun, since
+        self._fault_begun = begun
+        self._recovery_from = since
 
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
         clients, now = self.clients(), time.monotonic_ns()
-        found = [why for client in clients if (why := _lacks_a_window(client, self._recovery_from, now))]
-        if found or not self._fault_begun or not latency:
-            return found
+        without_window = [why for client in clients if (why := _lacks_a_window(client, self._recovery_from, now))]
+        if without_window or not self._fault_begun or not latency:
+            return without_window
         calm = service.calm_since(clients, self._recovery_from)
         return [str(fact) for client in clients if (fact := service.abnormal(client, self._fault_begun, calm, MARGIN))]
 
@@ -99,16 +112,18 @@ class Watch:
         too_old = time.monotonic_ns() - KEPT_NS if self._fault_begun else 0
 
         def needed(op: Operation) -> bool:
-            return not self._fault_begun < op.end < too_old
+            is_before_fault = op.end <= self._fault_begun  # these show what is normal
+            return is_before_fault or op.end >= too_old
 
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
         stock = (Operation(**line) for line in self._stock_file.new_lines())
         load = (as_operation(next(self._numbers), line) for line in self._load_file.new_lines())
+        # A prober's named requests are all kept: `_lacks_a_window` needs the last of each name, however old it is.
         self._probes = [op for op in chain(self._probes, probes) if op.request or needed(op)]
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
         clients = gathered(self._paths, self._probes, self._stock, self._load).values()
-        return [each for each in clients if store_of(each.path).partition("-")[0] not in self._ignored]
+        return [client for client in clients if _component(client) not in self._ignored]
 
 
 def remaining_troubles(troubles: Callable[[], list[str]], within: float) -> list[str]:
@@ -117,6 +132,11 @@ def remaining_troubles(troubles: Callable[[], list[str]], within: float) -> list
         until(lambda: not troubles(), within, "service is normal", every=LOOK_EVERY_S)
         return []
     return troubles()
+
+
+def _component(client: Client) -> str:
+    """Return `redis` for the path `redis-2/fresh`."""
+    return store_of(client.path).partition("-")[0]
 
 
 def _discounting(victims: Collection[str], client: Client) -> Client:
@@ -132,17 +152,18 @@ def _discounting(victims: Collection[str], client: Client) -> Client:
 def _lacks_a_window(client: Client, since: int, now: int) -> str:
     """Return why a client has had no full window of good operations since `since`; empty if it has had one."""
     operations = [op for op in client.operations if op.start > since]
-    quiet_ms = client.pause_ms or LAG_MS + 2 * client.interval_ms
-    if not operations or now - max(op.end for op in operations) > quiet_ms * 1e6:
+    longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms
+    if not operations or now - max(op.end for op in operations) > longest_silence_ms * 1e6:
         return f"{client.title} gets no answer"
-    if errors := service.failing(replace(client, operations=operations), strays=0):
+    if errors := service.failing(replace(client, operations=operations), strays=0):  # no stray failure is tolerated
         return str(errors)
     for request, alike in client.by_request().items():
         if alike[-1].outcome != "ok":
             return f"{described(client, request)} has not succeeded since it failed{commonest_errors(alike[-1:])}"
-    good = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
-    if good[0].end - since < SHORTEST_NS:
+    streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
+    newest, oldest = streak[0], streak[-1]
+    if newest.end - since < SHORTEST_NS:
         return f"{client.title} has not been active for long enough"
-    if client.is_prober and not (len(good) >= FEWEST and fills_a_window(len(good), good[0].start - good[-1].start)):
-        return f"{client.title} has had only {len(good)} good operations in a row"
+    if client.is_prober and not (len(streak) >= FEWEST and fills_a_window(len(streak), newest.start - oldest.start)):
+        return f"{client.title} has had only {len(streak)} good operations in a row"
     return ""
