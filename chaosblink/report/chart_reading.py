@@ -1,4 +1,9 @@
-"""The answer of `chaosblink conformance` for a chart or manifests. At best it is CLEAN, because nothing has run."""
+"""Words the answer of `chaosblink conformance` for a Helm chart or manifests, which it reads without installing them.
+
+Each rule belongs to one of three questions: START, FAIL_OVER and VALUES. It holds (PASS), is broken (FAIL), could not
+be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not READY, because
+nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit output.
+"""
 
 from __future__ import annotations
 
@@ -54,8 +59,10 @@ class ChartReading(ConformanceReport):
 
     @property
     def status(self) -> str:
-        worst = next((status for status in (FAIL, UNKNOWN, NOT_CHECKED) if self._with(status)), None)
-        return worst or (NOT_CHECKED if self._unshown() else PASS)
+        for status in (FAIL, UNKNOWN, NOT_CHECKED):
+            if self._results_with(status):
+                return status
+        return NOT_CHECKED if self._reasons_against_pass() else PASS
 
     @property
     def verdict(self) -> str:
@@ -64,41 +71,51 @@ class ChartReading(ConformanceReport):
     @property
     def obstacles(self) -> list[RuleResult]:
         """The broken rules that keep it from starting."""
-        return [each for each in self._with(FAIL) if each.question == START]
+        return [each for each in self._results_with(FAIL) if each.question == START]
 
     @property
     def expected(self) -> list[str]:
+        """The objects that the pods need, and that must come from outside the chart."""
         return sorted({what for each in self.results if isinstance(each, ChartResult) for what in each.expected})
 
     @property
     def answer(self) -> str:
-        if broken := {each.question for each in self._with(FAIL)}:
+        """The result in a few sentences."""
+        if broken := {each.question for each in self._results_with(FAIL)}:
             return " ".join(answer for question, answer in _ANSWERS.items() if question in broken)
-        if self._with(UNKNOWN) or self._with(NOT_CHECKED):
+        if self._results_with(UNKNOWN) or self._results_with(NOT_CHECKED):
             finding = "A part of it could not be read, and may hold an obstacle."
         else:
             where = " in the parts that it examined" if self.unexamined else ""
-            finding = " ".join(self._unshown().values()) or f"Reading found no obstacle{where}."
+            finding = " ".join(self._reasons_against_pass().values()) or f"Reading found no obstacle{where}."
         command = f"{self.test_run} {self.proof}".strip()
         return f"{finding} Only a real kill proves a failover: `{command}`."
 
     def text(self) -> str:
+        """Return the output for the terminal: the verdict, the broken rules by question, and what is left open."""
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
-        read = f"{counted(len(self.servers), 'group')} of servers read in {self.seconds:.1f} s; nothing was installed"
-        subject = wrapped(f"{self.heading} {self.origin}")
-        parts = [f"{subject}\n{wrapped(self.answer)}\n{verdict}   {self.counts}\n{read}"]
+        header = [
+            wrapped(f"{self.heading} {self.origin}"),
+            wrapped(self.answer),
+            f"{verdict}   {self.counts}",
+            f"{counted(len(self.servers), 'group')} of servers read in {self.seconds:.1f} s; nothing was installed",
+        ]
+        paragraphs = ["\n".join(header)]
         for question in _ANSWERS:
-            if broken := [each for each in self._with(FAIL) if each.question == question]:
-                parts += [click.style(question, bold=True), *map(self._finding, broken)]
-        lists = ("Expected from outside the chart", self.expected), ("Not examined", self.unexamined)
-        parts += [*self._unanswered(), *(wrapped(f"{title}: {'; '.join(items)}") for title, items in lists if items)]
-        parts.append("\n".join(wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose()))
-        return "\n\n".join(filter(None, parts))
+            if broken := [each for each in self._results_with(FAIL) if each.question == question]:
+                paragraphs.append(click.style(question, bold=True))
+                paragraphs += map(self._finding, broken)
+        paragraphs += self._unanswered()
+        if self.expected:
+            paragraphs.append(wrapped(f"Expected from outside the chart: {'; '.join(self.expected)}"))
+        paragraphs += self._closing_paragraphs()
+        return "\n\n".join(filter(None, paragraphs))
 
     def stored(self) -> dict[str, object]:
         return super().stored() | {"chart": self.name, "expected": self.expected}
 
-    def _unshown(self) -> dict[str, str]:
+    def _reasons_against_pass(self) -> dict[str, str]:
+        """Return why the chart does not pass although no rule objects: too little was examined."""
         if not self.servers:
             return {"chart": "Reading found no server that BlinkChaos knows, so it cannot tell."}
         if all(each.status == OFF for each in self.results if each.question == FAIL_OVER):
@@ -106,18 +123,23 @@ class ChartReading(ConformanceReport):
         return {}
 
     def _finding(self, result: RuleResult) -> str:
+        """Return the paragraph on a broken rule, with its effect, its fix, and where that belongs."""
         assert isinstance(result, ChartResult)
         first, *others = result.problems
         effect = f"  Effect: {result.effect}"
         if others:
             lines = [f"✗ {result.rule}:", *_listed(result.problems), effect]
-            lines += [f"  Fix: {first.fix}"] if first.fix == result.fix else []
+            have_one_fix = first.fix == result.fix
+            if have_one_fix:
+                lines.append(f"  Fix: {first.fix}")
         else:
             lines = [f"✗ {result.rule}: {first.why}", effect, f"  Fix: {first.fix}", *_where(first, "  ")]
         lines = [wrapped(line, _hanging_indent(line)) for line in lines]
         if result.snippet:
             lines += ["  Values:", *(textwrap.indent(printable(row), "    ") for row in result.snippet.splitlines())]
-        return "\n".join([*lines, *([f"  {self._proof(result)}"] if result.experiment else [])])
+        if result.experiment:
+            lines.append(f"  {self._proof(result)}")
+        return "\n".join(lines)
 
     def _proof(self, result: RuleResult) -> str:
         return super()._proof(result) if result.experiment else ""
@@ -138,8 +160,11 @@ def _listed(problems: Sequence[Problem]) -> Iterator[str]:
 
 def _hanging_indent(line: str) -> int:
     """Return how far to indent the rest of a long line, so that it does not look like another place."""
-    return max(4, len(line) - len(line.lstrip().removeprefix("Where: ")) + 2)
+    content = line.lstrip().removeprefix("Where: ")
+    content_column = len(line) - len(content)
+    return max(4, content_column + 2)
 
 
 def _where(problem: Problem, indent: str) -> list[str]:
+    """Return one line for each place of a fix, aligned under a single `Where:`."""
     return [f"{indent}{'       ' if index else 'Where: '}{place}" for index, place in enumerate(problem.where)]

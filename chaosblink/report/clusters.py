@@ -1,4 +1,8 @@
-"""The answer of `chaosblink conformance` for all clusters of one call: one table, one exit code, one set of files."""
+"""The answer of `chaosblink conformance` for all clusters of one call: one table, one exit code, one set of files.
+
+That command checks rules against each cluster's settings, and says whether it is READY to fail over. A
+`ConformanceReport` words the results of one cluster. The four files are a page, JSON, JUnit and Prometheus metrics.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +27,24 @@ from chaosblink.system.terminal import aligned
 
 JSON, METRICS = "conformance.json", "conformance.prom"
 _PREFIX = "chaosblink_conformance"
+_ALL_IS_WELL = re.compile(rf"(?m)^{_PREFIX}_(ready.* 1|exit_code.* 0)\.0\n")
+"""Matches the metrics that say that a cluster is ready, or that its exit code is 0."""
 
 
 def withdraw(folder: Path) -> None:
-    """Remove an earlier answer, so that not even a killed call leaves READY. Metrics that keep an alert firing stay."""
-    if not any((folder / name).is_file() for name in (JSON, METRICS)) or run_facts.exists(folder):
+    """Remove an earlier answer before a new check begins, so that a killed check cannot leave a stale READY.
+
+    The metrics that report trouble stay, so that an alert keeps firing meanwhile.
+    """
+    has_answer = any((folder / name).is_file() for name in (JSON, METRICS))
+    if not has_answer or run_facts.exists(folder):  # a chaos run has its own files of these names
         return
+    metrics = folder / METRICS
+    kept = ""
     try:
-        if (metrics := folder / METRICS).is_file():
-            kept = re.sub(rf"(?m)^{_PREFIX}_(ready.* 1|exit_code.* 0)\.0\n", "", metrics.read_text("utf-8", "replace"))
-            metrics.unlink()  # this works on a full disk
-        else:
-            kept = ""
+        if metrics.is_file():
+            kept = _ALL_IS_WELL.sub("", metrics.read_text(encoding="utf-8", errors="replace"))
+            metrics.unlink()  # unlike the rewriting below, this works on a full disk
         for name in (PAGE, JUNIT, JSON):
             (folder / name).unlink(missing_ok=True)
     except OSError as error:
@@ -44,7 +54,7 @@ def withdraw(folder: Path) -> None:
 
 @dataclass(frozen=True)
 class Clusters:
-    """The readiness of each cluster."""
+    """The reports on all clusters, in the order in which they were read."""
 
     every: list[ConformanceReport]
 
@@ -79,15 +89,26 @@ class Clusters:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
             raise text_files.unwritten(folder, error) from None
-        stored, suites = [each.stored() for each in self.every], ElementTree.Element("testsuites", name="chaosblink")
-        whole = {"format": FORMAT, "version": __version__, "verdict": self.worst.verdict, "exit_code": self.exit_code}
-        content = whole | {"clusters": stored} if stored[1:] else stored[0]
-        text_files.write_text(folder / JSON, json.dumps(content, indent=2) + "\n")
+        text_files.write_text(folder / JSON, json.dumps(self._json_content(), indent=2) + "\n")
+        suites = ElementTree.Element("testsuites", name="chaosblink")
         suites.extend(each.suite(among_others=len(self.every) > 1) for each in self.every)
         write_suites(suites, folder)
         text_files.write_text(folder / METRICS, self._metrics())
+        # The page groups the rules by the question that they answer, with the standard questions first.
         questions = dict.fromkeys([*QUESTIONS, *(one.question for each in self.every for one in each.results)])
         return write_page(folder, "readiness.html.j2", clusters=self, questions=questions, version=__version__)
+
+    def _json_content(self) -> dict[str, object]:
+        """Return a single cluster's entry as it is, or all entries below the overall verdict."""
+        if len(self.every) == 1:
+            return self.every[0].stored()
+        return {
+            "format": FORMAT,
+            "version": __version__,
+            "verdict": self.worst.verdict,
+            "exit_code": self.exit_code,
+            "clusters": [each.stored() for each in self.every],
+        }
 
     def _rows(self) -> list[str]:
         rows = [("cluster", "verdict", "answer")]
@@ -98,7 +119,8 @@ class Clusters:
 
     def name_of(self, one: ConformanceReport) -> str:
         """Return a cluster's name, with its source if another has the same."""
-        return one.title if sum(each.cluster == one.cluster for each in self.every) > 1 else one.cluster
+        is_ambiguous = sum(each.cluster == one.cluster for each in self.every) > 1
+        return one.title if is_ambiguous else one.cluster
 
     def _metrics(self) -> str:
         registry = CollectorRegistry()
@@ -106,10 +128,12 @@ class Clusters:
         def gauge(name: str, meaning: str, *labels: str) -> Gauge:
             return Gauge(f"{_PREFIX}_{name}", meaning, ("cluster", "source", *labels), registry=registry)
 
-        ready, code = gauge("ready", "1 if the verdict is READY."), gauge("exit_code", "The cluster's own exit code.")
+        ready = gauge("ready", "1 if the verdict is READY.")
+        code = gauge("exit_code", "The cluster's own exit code.")
         began = gauge("timestamp_seconds", "When the cluster was read.")
         failed = gauge("rule_failed", "1 if the rule is broken, or its question has failed.", "rule")
-        for each in sorted(self.every, key=lambda one: (one.exit_code, one.status != PASS)):  # the worst twin counts
+        # Two clusters may have the same labels. The worse one comes last, so that its values stay.
+        for each in sorted(self.every, key=lambda one: (one.exit_code, one.status != PASS)):
             labels = printable(each.cluster), printable(each.source)
             ready.labels(*labels).set(each.verdict == VERDICTS[PASS])
             code.labels(*labels).set(each.exit_code)

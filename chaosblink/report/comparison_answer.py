@@ -1,7 +1,8 @@
 """Answers in one line whether a run is worse than its baseline: WORSE, CANNOT TELL or NOT WORSE, and why.
 
-`signoff.comparison` has already given each figure a word, such as `worse` or `too few rounds`. A figure is one
-promise's value in the rounds of one experiment.
+The baseline is the earlier run. A promise is a bound that the platform must keep, and a figure is its measured value in
+each round (repetition) of one experiment. `signoff.comparison` has already given each figure a word, such as `worse` or
+`too few rounds`, and `Comparison.of` selects the changes with a word.
 """
 
 from __future__ import annotations
@@ -60,18 +61,16 @@ def answer(compared: Comparison, *, partial: bool = False, few_rounds: bool = Fa
 
 def regressions(compared: Comparison) -> str:
     """Count what is worse, in one sentence."""
-    broken, worse = compared.of(BROKEN), compared.of(comparison.WORSE)
-    figures = sum(change.new is not None for change in worse)
-    clauses = [
-        f"{counted(count, noun)} {verb}"
-        for count, noun, verb in (
-            (len(broken), "promise", "broke"),
-            (figures, "figure", "got worse"),
-            (len(worse) - figures, "check", "stopped passing"),  # a test or a rule, which has no figure
-        )
-        if count
-    ]
-    listed = " and ".join(filter(None, [", ".join(clauses[:-1]), clauses[-1]]))
+    worse = compared.of(comparison.WORSE)
+    clauses = []
+    if broken := len(compared.of(BROKEN)):
+        clauses.append(f"{counted(broken, 'promise')} broke")
+    if figures := sum(change.new is not None for change in worse):
+        clauses.append(f"{counted(figures, 'figure')} got worse")
+    if checks := len(worse) - figures:  # tests and rules, which have no figure in the new run
+        clauses.append(f"{counted(checks, 'check')} stopped passing")
+    last = clauses.pop()
+    listed = f"{', '.join(clauses)} and {last}" if clauses else last
     return f"{listed} {_since(compared)}."
 
 
@@ -101,7 +100,7 @@ def _how_to_compare(compared: Comparison) -> str:
         return "Repeat this run to its end, on a quiet machine."
     if first.old and first.old.verdict in NO_FIGURE:
         return "Repeat the old run to its end, on a quiet machine."
-    if first.has_two_rules:
+    if first.has_two_rules:  # the baseline's release defined an outage differently
         return "Make a new baseline with this release of BlinkChaos."
     if compared.other_rates:
         return "Give both runs the same `rates`, in the values or the platform file."
@@ -109,13 +108,19 @@ def _how_to_compare(compared: Comparison) -> str:
 
 
 def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
+    """Return CANNOT TELL, and say which run to repeat with how many rounds."""
     short = compared.of(TOO_FEW)
-    old = min(len(change.old.known) for change in short if change.old)
-    new = min(len(change.new.known) for change in short if change.new)
+    old_rounds = min(len(change.old.known) for change in short if change.old)
+    new_rounds = min(len(change.new.known) for change in short if change.new)
     needed = max(compared.needed, good_rounds(compared.old))
-    which = "this run" if old >= needed else "the old run" if new >= needed else "both runs"
+    if old_rounds >= needed:
+        which = "this run"
+    elif new_rounds >= needed:
+        which = "the old run"
+    else:
+        which = "both runs"
     reason = f"there are too few rounds to rule out a slowdown {_since(compared)}."
-    if suspects := sum(change.suspect for change in short):
+    if suspects := sum(change.suspect for change in short):  # these are higher in every round
         reason += f" {counted(suspects, 'figure')} {'is' if suspects == 1 else 'are'} suspect."
     return ComparisonAnswer(
         CANNOT_TELL, reason, f"Repeat {which} with --rounds {needed}, or pass --few-rounds to accept the doubt."
@@ -124,8 +129,13 @@ def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
 
 def baseline_name(compared: Comparison) -> str:
     """Return words such as `the signed run of 5 January 2027, 18:13 UTC`."""
-    which = "signed" if compared.old.signed_by else "earlier"
-    return f"the {'later' if _is_later(compared) else which} run of {moment(compared.old.wall)}"
+    if _is_later(compared):
+        which = "later"
+    elif compared.old.signed_by:
+        which = "signed"
+    else:
+        which = "earlier"
+    return f"the {which} run of {moment(compared.old.wall)}"
 
 
 def _since(compared: Comparison) -> str:
@@ -134,4 +144,5 @@ def _since(compared: Comparison) -> str:
 
 def _is_later(compared: Comparison) -> bool:
     """Return whether the baseline ran after the run that is compared with it."""
+    # `started` is 0 if the start was not recorded.
     return started(compared.old.wall) > started(compared.new.wall) > 0

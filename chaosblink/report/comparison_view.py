@@ -1,7 +1,9 @@
 """Words the figures that differ between two runs, worst first, for the page, the terminal and summary.md.
 
-`signoff.comparison` has already given each figure a word, such as `worse` or `too few rounds`. A `Figure` is one
-promise's value in every round of one experiment. `comparison_answer` words the answer that stands above these rows.
+A promise is a bound that the platform must keep. A `Figure` is one promise's value in every round (repetition) of one
+experiment, and `known` lists the values that could be measured. `signoff.comparison` has already given each figure a
+`Change`, with a word such as `worse` or `too few rounds` and, as `ranked`, the result of its rank test.
+`comparison_answer` words the answer that stands above these rows.
 """
 
 from __future__ import annotations
@@ -37,6 +39,8 @@ _ABOUT_SUSPECTS = "A suspect figure is higher in every round. With so few rounds
 _NOTABLE = (BROKEN, WORSE, SUSPECT, UNCLEAR, BETTER)
 """The words of the rows that a summary shows, worst first."""
 _ORDER = (*_NOTABLE, NEW, NOT_RUN, TOO_FEW, SAME)
+_WHOLE_RUN = ""
+"""The experiment of a figure that is about the whole run."""
 _IN_SUMMARY = 3
 """The most rows that a run's summary shows."""
 _DIFFERENCES = 25
@@ -50,6 +54,7 @@ class ChangeRow:
     word: str
     key: str
     fault: str
+    """The experiment's title."""
     sentence: str
     """The promise."""
     why: str = ""
@@ -77,12 +82,14 @@ class ChangeRow:
     def line(self) -> str:
         """The whole row as one line."""
         details = "; ".join(filter(None, [self.figures, self.why]))
-        return f"{self.word.capitalize()}: {self.fault}. “{self.sentence}”{details and ': '}{details}."
+        heading = f"{self.word.capitalize()}: {self.fault}. “{self.sentence}”"
+        return f"{heading}: {details}." if details else f"{heading}."
 
 
 def rows(compared: Comparison) -> list[ChangeRow]:
     """Return each figure that was tested or has changed, worst first. An experiment of only one run is one row."""
-    in_one_run = (compared.old.judged_experiments ^ compared.new.judged_experiments) - {""}
+    in_one_run = compared.old.judged_experiments ^ compared.new.judged_experiments
+    in_one_run.discard(_WHOLE_RUN)
     by_key: dict[str, ChangeRow] = {}
     for change in sorted(compared.changes, key=_urgency):
         figure = change.new or change.old
@@ -102,33 +109,41 @@ def _word(change: Change) -> str:
 def _urgency(change: Change) -> tuple[int, bool, float]:
     """Sort by word, then put lost data first, and then the figure that changed by the largest share."""
     lost_data = change.word == BROKEN and bool(change.new and change.new.about_data)
-    share = abs(change.ranked.shift) / max(median(change.old.known), 1) if change.old and change.ranked else 0
+    share = 0.0
+    if change.old and change.ranked:
+        share = abs(change.ranked.shift) / max(median(change.old.known), 1)
     return _ORDER.index(_word(change)), not lost_data, -share
 
 
-def _fault(compared: Comparison, experiment: str) -> str:
-    if known := (compared.old.experiments | compared.new.experiments).get(experiment):
-        return known.title or experiment
-    return {"": "The whole run", SUITES: "The conformance tests"}.get(experiment, experiment)
+def _title(compared: Comparison, experiment: str) -> str:
+    """Return an experiment's name for a reader."""
+    if recorded := (compared.old.experiments | compared.new.experiments).get(experiment):
+        return recorded.title or experiment
+    return {_WHOLE_RUN: "The whole run", SUITES: "The conformance tests"}.get(experiment, experiment)
 
 
 def _experiment_row(compared: Comparison, experiment: str, change: Change) -> ChangeRow:
     """Return the one row of an experiment that only one run has; `change` is its most urgent one."""
     broken = sum(each.experiment == experiment and each.verdict == FAIL for each in compared.new.figures.values())
     why = f"{broken} broken" if broken else change.why
-    return ChangeRow(change.word, experiment, _fault(compared, experiment), "All promises", why)
+    return ChangeRow(change.word, experiment, _title(compared, experiment), "All promises", why)
 
 
 def _row(compared: Comparison, change: Change) -> ChangeRow:
+    """Return a change's row, with the figures and the statistics if it has any."""
     old, new, test = change.old, change.new, change.ranked
-    if not (figure := new or old):
-        return ChangeRow(change.word, change.key, _fault(compared, ""), f"The {change.key}", change.why)
+    figure = new or old
+    if not figure:  # a condition of the runs has changed, such as their rates
+        return ChangeRow(change.word, change.key, _title(compared, _WHOLE_RUN), f"The {change.key}", change.why)
     why = "" if change.word == BROKEN else change.why  # the word says it all
-    row = ChangeRow(_word(change), change.key, _fault(compared, figure.experiment), figure.sentence, why)
-    if not (old and new and (old.known or new.known)):
+    row = ChangeRow(_word(change), change.key, _title(compared, figure.experiment), figure.sentence, why)
+    if not old or not new:
+        return row
+    if not old.known and not new.known:
         return row
     row = replace(row, worst=f"{_worst(old)} → {_worst(new)}", median=f"{_median(old)} → {_median(new)}")
-    if not figure.unit.startswith(("ms", "%")):
+    is_count = not figure.unit.startswith(("ms", "%"))
+    if is_count:
         row = replace(row, counted=figure.unit)
     if not test or change.p is None:
         return row
@@ -164,11 +179,12 @@ def headlines(compared: Comparison) -> str:
 def notes(compared: Comparison) -> list[str]:
     """Return what a reader must know to understand the rows."""
     shown = [change for change in compared.changes if _word(change) in _NOTABLE]
-    applies = {
-        _ABOUT_SUSPECTS: any(_word(change) == SUSPECT for change in shown),
-        _ABOUT_HELD: any(change.new and change.new.outage_rule == WITHOUT_HELD for change in shown),
-    }
-    return [note for note in applies if applies[note]]
+    needed = []
+    if any(_word(change) == SUSPECT for change in shown):
+        needed.append(_ABOUT_SUSPECTS)
+    if any(change.new and change.new.outage_rule == WITHOUT_HELD for change in shown):
+        needed.append(_ABOUT_HELD)
+    return needed
 
 
 def method(compared: Comparison) -> str:
@@ -207,7 +223,9 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
     differences = [f"  {name}: {old} → {new}" for name, old, new in compared.differences()]
     if len(differences) > _DIFFERENCES and not everything:
         differences[_DIFFERENCES:] = [f"  and {len(differences) - _DIFFERENCES} more: --all lists them"]
-    yield from ("", "Versions and configuration:" if differences else no_difference(compared), *differences)
+    yield ""
+    yield "Versions and configuration:" if differences else no_difference(compared)
+    yield from differences
     if everything and compared.tested:
         yield from ("", method(compared))
 

@@ -1,6 +1,8 @@
 """Words, stores and compares the result of `run --find-load`: the highest load at which a fault is survived.
 
-A search runs one experiment at several loads. Each of these runs is a `Step`, and has its own folder and report.
+A search runs one experiment at several loads. Each of these runs is a `Step`, and has its own folder and report. A load
+is survived if the platform keeps every promise, such as a bound on the outage. A verdict is `not timed` if our machine
+was too slow to judge. A path is a route of the user's application that the load generator calls, as it does the login.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.recording.files import HIGHEST_LOAD
-from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
 from chaosblink.report.page import write_page
@@ -38,7 +40,11 @@ _LOOKS = {
     NOT_TIMED: Look("unknown", shape="diamond"),
     UNKNOWN: Look("unknown", shape="ring"),
 }
-_NEVER, _PROMISE = Look("fail", shape="triangle"), Look("ink", "4 3")
+_NEVER = Look("fail", shape="triangle")
+_PROMISE = Look("ink", "4 3")
+"""The chart's mark for a step that did not recover, and its dashed line for the promised time."""
+_PLOT_HEIGHT, _LEFT_MARGIN = 220, 44
+"""The chart's size, in SVG units."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +87,7 @@ class Search:
     experiment: str
     title: str
     capacity: float
+    """The requests a second that the platform serves without a fault."""
     cores: float
     shares_cores: bool | None
     steps: list[Step] = field(default_factory=list)
@@ -110,10 +117,12 @@ class Search:
             yield f"In {self.experiment}, it {how} at up to {self.highest:g}."
         else:
             yield f"In {self.experiment}, no load was seen to keep every promise."
-        loads: dict[str, list[str]] = {}
-        for each in sorted((each for each in self.steps if each.verdict != KEPT), key=lambda each: each.load):
-            loads.setdefault(each.failure, []).append(f"{each.load:g}")
-        yield from (f"At {' and '.join(at)}, {failure}." for failure, at in loads.items())
+        loads_by_failure: dict[str, list[str]] = {}
+        for step in sorted(self.steps, key=lambda each: each.load):
+            if step.verdict != KEPT:
+                loads_by_failure.setdefault(step.failure, []).append(f"{step.load:g}")
+        for failure, loads in loads_by_failure.items():
+            yield f"At {' and '.join(loads)}, {failure}."
         yield from (f"The platform is still unwell: {each.unwell}." for each in self.steps if each.unwell)
         if let_pass := sorted({name for each in self.steps for name in each.let_pass}):
             yield f"That leaves out the failures that --known or --slow-machine lets pass: {', '.join(let_pass)}."
@@ -127,38 +136,52 @@ def folder_of(load: float) -> str:
 
 
 def step_of(folder: Path, load: float, unwell: str) -> Step:
-    """Return what a judged run shows about its load."""
-    run, verdicts = read_run(folder), verdicts_of(folder, [])
+    """Return what a judged run shows about its load. `unwell` says what was still wrong after the load had ended."""
+    run = read_run(folder)
+    verdicts = verdicts_of(folder, [])
     outcome = decide(folder, verdicts)
     let_pass = outcome.let_pass
     counting = [each for each in outcome.verdicts if each.key not in let_pass and each.verdict != NOT_RUN]
-    nothing = Verdict.without_figures("", "", "No promise was judged", UNKNOWN, "see the run's report")
-    worst = min(counting, key=lambda each: ORDER.index(each.verdict), default=nothing)
-    about_load = [each for each in verdicts if each.checker == "outage" and any(map(_is_loaded, each.terms.paths))]
-    bounds = [each.bound / 1000 for each in about_load if each.bound]
-    times = []
-    for each in run.experiments:
-        left_out = attempts.left_out([one for one in about_load if one.experiment == each.name], each.rounds)
-        times += [_recovery_s(one) for one in each.rounds if one.t0 is not None and one.number not in left_out]
-    longest = max(times, default=math.inf)
+    nothing_judged = Verdict.without_figures(
+        experiment="", promise="", sentence="No promise was judged", verdict=UNKNOWN, why="see the run's report"
+    )
+    worst = min(counting, key=lambda each: ORDER.index(each.verdict), default=nothing_judged)
+    on_outages = [each for each in verdicts if each.checker == "outage" and any(map(_is_loaded, each.terms.paths))]
+    recoveries_s = _recoveries_s(run, on_outages)
+    longest_s = max(recoveries_s, default=math.inf)
     return Step(
-        load,
-        worst.verdict,
-        None if math.isinf(longest) else round(longest, 1),
-        max(bounds, default=None),
-        "" if worst.verdict == PASS else f"{worst.sentence}: {worst.why}",
-        bool(times),
-        any(each.verdict == FAIL and about_data(each.checker) for each in counting if each.checker),
-        unwell,
-        list(let_pass),
+        load=load,
+        verdict=worst.verdict,
+        recovery_s=None if math.isinf(longest_s) else round(longest_s, 1),
+        promised_s=max((each.bound / 1000 for each in on_outages if each.bound), default=None),
+        why="" if worst.verdict == PASS else f"{worst.sentence}: {worst.why}",
+        injected=bool(recoveries_s),
+        lost_data=any(each.verdict == FAIL and about_data(each.checker) for each in counting if each.checker),
+        unwell=unwell,
+        let_pass=list(let_pass),
     )
 
 
+def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
+    """Return the recovery time of each round (repetition) that had its fault, and that these verdicts count."""
+    recoveries_s = []
+    for experiment in run.experiments:
+        own_verdicts = [verdict for verdict in on_outages if verdict.experiment == experiment.name]
+        not_counted = attempts.left_out(own_verdicts, experiment.rounds)
+        for recorded in experiment.rounds:
+            had_its_fault = recorded.t0 is not None
+            if had_its_fault and recorded.number not in not_counted:
+                recoveries_s.append(_recovery_s(recorded))
+    return recoveries_s
+
+
 def _is_loaded(path: str) -> bool:
+    """Return whether the search's load goes to this path."""
     return path == LOGIN or path.startswith(OWN_PATH)
 
 
 def _recovery_s(recorded: Round) -> float:
+    """Return the longest outage of a path under load; infinity if one did not end, or there is no such path."""
     users = [each for path in filter(_is_loaded, recorded.clients) for each in recorded.users_of(path)]
     outages = [outage_of(each, recorded.hit_at) for each in users]
     return max((each.ms / 1000 if each.ended else math.inf for each in outages), default=math.inf)
@@ -191,7 +214,8 @@ def compared(old: Search, new: Search) -> tuple[list[str], bool]:
     if (old.experiment, old.cores) != (new.experiment, new.cores):
         ran = " and ".join(f"{each.experiment} on {each.cores:g} cores" for each in (old, new))
         raise PlatformError(f"the searches ran {ran}: compare searches of one experiment on equal machines")
-    worse, verdict = list(_regressions(old, new)), "No difference is proven."
+    worse = list(_regressions(old, new))
+    verdict = "No difference is proven."
     if worse:
         verdict = f"Worse: {'; '.join(worse)}."
     elif old.breaks_at <= new.highest:
@@ -200,9 +224,13 @@ def compared(old: Search, new: Search) -> tuple[list[str], bool]:
 
 
 def _regressions(old: Search, new: Search) -> Iterator[str]:
-    before, now = (min((each.load for each in one.steps if each.lost_data), default=math.inf) for one in (old, new))
-    if now < before and (math.isinf(before) or any(each.injected and now <= each.load < before for each in old.steps)):
-        yield f"it broke a promise about its data at {now:g} requests a second, which is new"
+    """Yield a clause for each way in which the new search is worse."""
+    old_loss_at = _lowest_load_with_loss(old)
+    new_loss_at = _lowest_load_with_loss(new)
+    # If the old search lost data too, a loss at a lower load is new only if the old search has tried such a load.
+    old_has_tried = any(each.injected and new_loss_at <= each.load < old_loss_at for each in old.steps)
+    if new_loss_at < old_loss_at and (math.isinf(old_loss_at) or old_has_tried):
+        yield f"it broke a promise about its data at {new_loss_at:g} requests a second, which is new"
     if new.capacity <= COLLAPSED * old.capacity:
         yield f"its capacity fell from {old.capacity:.0f} to {new.capacity:.0f} requests a second"
     if new.breaks_at <= old.highest:
@@ -211,20 +239,30 @@ def _regressions(old: Search, new: Search) -> Iterator[str]:
         yield "it now stays unwell after the load has ended"
 
 
+def _lowest_load_with_loss(search: Search) -> float:
+    return min((each.load for each in search.steps if each.lost_data), default=math.inf)
+
+
 def _chart(search: Search) -> Figure:
+    """Return the chart of the recovery time against the load. Steps that never recovered stand at its top."""
     steps = sorted((each for each in search.steps if each.injected), key=lambda each: each.load)
     timed = [(each.load, each.recovery_s, each.verdict) for each in steps if each.recovery_s is not None]
     never = [each.load for each in steps if each.recovery_s is None]
     promised = max((each.promised_s or 0 for each in search.steps), default=0)
-    longest = 1.2 * max(1, promised, *(seconds for _, seconds, _ in timed))
+    longest = 1.2 * max(1, promised, *(seconds for _, seconds, _ in timed))  # with room above the marks
     looks = {WORDS[verdict]: _LOOKS[verdict] for _, _, verdict in timed}
-    looks |= {"did not recover": _NEVER} if never else {}
-    looks |= {f"promised: {promised:g} s": _PROMISE} if promised else {}
+    if never:
+        looks["did not recover"] = _NEVER
+    if promised:
+        looks[f"promised: {promised:g} s"] = _PROMISE
 
     def draw(canvas: Canvas) -> None:
         canvas.legend(looks)
-        (top, bottom), tick = canvas.take(220), round_step(longest, 4)
-        x, y = Scale(0, search.capacity, 44, canvas.right), Scale(0, tick * math.ceil(longest / tick), bottom, top)
+        top, bottom = canvas.take(_PLOT_HEIGHT)
+        tick_s = round_step(longest, 4)
+        axis_end_s = tick_s * math.ceil(longest / tick_s)
+        x = Scale(0, search.capacity, _LEFT_MARGIN, canvas.right)
+        y = Scale(0, axis_end_s, bottom, top)
         canvas.y_axis(y, x.start)
         canvas.x_axis(x, "requests a second, up to the capacity")
         if promised:

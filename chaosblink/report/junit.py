@@ -1,4 +1,7 @@
-"""Verdicts as JUnit XML: one test case per verdict, and a failed case exactly if the command's exit code is not 0.
+"""Writes a run's verdicts as JUnit XML. A case fails exactly if it makes the command's exit code other than 0.
+
+Each experiment is a suite, and each of its promises (bounds that the platform must keep) is a case. The run's `Outcome`
+says which verdicts are `failing`, and which ones the user's options `let_pass`; the latter appear as skipped.
 
 All readers need `time`. GitLab reads the reason from an element's text and ignores `message`; Jenkins and the reporters
 for GitHub read it from `message`.
@@ -41,17 +44,20 @@ def junit(run: Path, outcome: Outcome | None = None) -> Path:
         named = replace(verdict, sentence=names.get(verdict.promise) or sentence(verdict))
         by_experiment.setdefault(verdict.experiment or RUN, []).append(named)
     for experiment, members in by_experiment.items():
-        share = _seconds(run, experiment) / max(1, sum(verdict.verdict != NOT_RUN for verdict in members))
+        # An experiment's rounds serve all its promises at once, so those share its time equally.
+        judged = sum(verdict.verdict != NOT_RUN for verdict in members)
+        share_s = _seconds(run, experiment) / max(1, judged)
         suite = ElementTree.SubElement(suites, "testsuite", name=xml_text(experiment))
-        if about := tested(facts):
-            ElementTree.SubElement(ElementTree.SubElement(suite, "properties"), "property", name="tested", value=about)
-        suite.extend([_case(experiment, verdict, share, outcome) for verdict in members])
+        if what_was_tested := tested(facts):
+            properties = ElementTree.SubElement(suite, "properties")
+            ElementTree.SubElement(properties, "property", name="tested", value=what_was_tested)
+        suite.extend([_case(experiment, verdict, share_s, outcome) for verdict in members])
     return write_suites(suites, run)
 
 
 def write_suites(suites: ElementTree.Element, run: Path) -> Path:
     """Count the cases of each suite and of all, and write the file."""
-    for part in (*suites, suites):
+    for part in (*suites, suites):  # the root comes last, because it adds up the suites' times
         for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
             part.set(count, str(len(part.findall(f".//{tag}"))))
         part.set("time", f"{sum(float(each.get('time', 0)) for each in part):.3f}")
@@ -62,19 +68,18 @@ def write_suites(suites: ElementTree.Element, run: Path) -> Path:
     return run / JUNIT
 
 
-def _case(experiment: str, verdict: Verdict, share: float, outcome: Outcome) -> ElementTree.Element:
-    """Return a verdict's case; without a time of its own it has its `share` of the rounds, which served all cases."""
-    seconds = share if verdict.seconds is None else verdict.seconds
-    word, why = verdict.verdict, xml_text(verdict.why or "no reason given")
+def _case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -> ElementTree.Element:
+    """Return a verdict's case. Its time is `share_s`, unless it is a test that was timed by itself."""
+    seconds = share_s if verdict.seconds is None else verdict.seconds
+    word = verdict.verdict
+    why = xml_text(verdict.why or "no reason given")
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
     case = ElementTree.Element("testcase", classname=xml_text(experiment), name=xml_text(verdict.sentence), time=time)
     if word not in (PASS, NOT_RUN) and verdict.key in outcome.failing:
         message = f"{word}: {why}"
-        cause = (
-            f"It is not broken, but it fails this run: {outcome_words.headline_sentence(outcome)}\n"
-            if word == NOT_TIMED
-            else ""
-        )
+        cause = ""
+        if word == NOT_TIMED:  # the machine was too slow to judge the time
+            cause = f"It is not broken, but it fails this run: {outcome_words.headline_sentence(outcome)}\n"
         text = xml_text(f"{message}\n{cause}{_details(verdict)}")
         ElementTree.SubElement(case, "failure", type=word, message=message).text = text
     elif verdict.key in outcome.let_pass:
@@ -96,17 +101,22 @@ def _seconds(run: Path, experiment: str) -> float:
 
 
 def _seconds_of_round(folder: Path) -> float:
-    began = read_object(folder / ROUND, {}).get("monotonic_ns")
+    """Return the time from a round's start to its last event; 0 if either is unknown."""
+    began = read_object(folder / ROUND, problems={}).get("monotonic_ns")
     try:
         events = read_events(folder / TIMELINE)
     except (HistoryError, OSError):
         events = []
-    return max(0, events[-1].at - began) / 1e9 if events and isinstance(began, int) else 0
+    if not events or not isinstance(began, int):
+        return 0
+    return max(0, events[-1].at - began) / 1e9
 
 
 def _details(verdict: Verdict) -> str:
+    """Return the figures behind a verdict, for the text of its case."""
     measured, unit = verdict.measured, verdict.unit
-    rounds = None if measured.n is None and not measured.rounds else measured.rounds
+    has_no_rounds = measured.n is None and not measured.rounds  # as with a test
+    rounds = None if has_no_rounds else measured.rounds
     lines = [
         f"promise: {verdict.promise}",
         f"bound: {amount(verdict.bound, unit)}",

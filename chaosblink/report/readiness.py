@@ -1,7 +1,9 @@
 """Words the answer of `chaosblink conformance` for one cluster, for the terminal and as JUnit and JSON.
 
-That command injects no fault. It applies rules to the servers' live settings, and forecasts from them whether a
-failover would work. The cluster is READY if every rule holds and every forecast is good.
+That command injects no fault. It applies rules to the servers' live settings. A rule holds (PASS), is broken (FAIL),
+got no answer (UNKNOWN), was not allowed to ask (NOT_CHECKED), or was turned OFF by the user. From the results comes a
+forecast for each store (a replicated database): whether a failover would work, and which successor would take over.
+The cluster is READY if every rule holds and every forecast is good.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from chaosblink.system.terminal import is_verbose
 
 FORMAT = 1
 VERDICTS = {FAIL: "NOT READY", UNKNOWN: "UNKNOWN", NOT_CHECKED: "INCONCLUSIVE", PASS: "READY"}
-"""The first status that any rule has decides."""
+"""The verdict for each status of the worst rule, worst first."""
 COUNTED = {FAIL: "broken", UNKNOWN: "unknown", NOT_CHECKED: "not checked", OFF: "turned off"}
 COLOURS = {FAIL: "red", PASS: "green"}
 
@@ -62,10 +64,13 @@ class ConformanceReport:
 
     @property
     def status(self) -> str:
+        """The worst status of any rule. PASS also needs a good forecast for every store."""
         if self.error:
             return UNKNOWN
-        worst = next((status for status in VERDICTS if self._with(status)), NOT_CHECKED)
-        return NOT_CHECKED if worst == PASS and any(each.outcome != WORKS for each in self.forecasts) else worst
+        worst = next((status for status in VERDICTS if self._results_with(status)), NOT_CHECKED)
+        if worst == PASS and any(each.outcome != WORKS for each in self.forecasts):
+            return NOT_CHECKED
+        return worst
 
     @property
     def forecasts(self) -> list[Forecast]:
@@ -77,12 +82,15 @@ class ConformanceReport:
 
     @property
     def unexamined(self) -> list[str]:
-        off = [f"the rule {each.rule}, which is turned off" for each in self._with(OFF) if each.is_vital]
-        assumed = (f"whether {what}" for each in self.results for what in each.assumed)
-        return [*dict.fromkeys([*assumed, *(what for each in self.results for what in each.unexamined)]), *off]
+        """What a failover depends on, but no rule has seen."""
+        off = [f"the rule {each.rule}, which is turned off" for each in self._results_with(OFF) if each.is_vital]
+        assumed = [f"whether {what}" for each in self.results for what in each.assumed]
+        unseen = [what for each in self.results for what in each.unexamined]
+        return [*dict.fromkeys(assumed + unseen), *off]
 
     @property
     def not_understood(self) -> list[str]:
+        """The settings and states that the rules saw, but cannot judge."""
         return list(dict.fromkeys(what for each in self.results for what in each.not_understood))
 
     @property
@@ -93,9 +101,9 @@ class ConformanceReport:
     def exit_code(self) -> int:
         if self.error:
             return 2
-        if self._with(FAIL) or self._with(UNKNOWN):
+        if self._results_with(FAIL) or self._results_with(UNKNOWN):
             return 1
-        return 2 if self._with(NOT_CHECKED) or self._unshown() else 0
+        return 2 if self._results_with(NOT_CHECKED) or self._reasons_against_pass() else 0
 
     @property
     def counts(self) -> str:
@@ -106,29 +114,38 @@ class ConformanceReport:
         return f"{by_status[PASS]} of {len(self.results)} rules hold{others}"
 
     def assuming(self, what: str) -> ConformanceReport:
-        """Return it with one more condition for each successor that it names."""
+        """Return a copy in which each result that names a successor holds only under the condition `what`."""
         results = [replace(one, assumed=(*one.assumed, what)) if one.successors else one for one in self.results]
         return replace(self, results=results)
 
     def with_places(self, in_chart: Mapping[str, ChartResult]) -> ConformanceReport:
-        """Return it with the place of each fix, for the rules that these servers' chart breaks too."""
-        results = [
-            replace(one, fix=in_chart[one.rule].with_places(one.fix))
-            if one.status == FAIL and one.rule in in_chart
-            else one
-            for one in self.results
-        ]
-        return replace(self, results=results)
+        """Return a copy whose fixes say where to edit the servers' Helm chart. `in_chart` has its broken rules."""
+
+        def with_place(result: RuleResult) -> RuleResult:
+            if result.status != FAIL or result.rule not in in_chart:
+                return result
+            return replace(result, fix=in_chart[result.rule].with_places(result.fix))
+
+        return replace(self, results=[with_place(result) for result in self.results])
 
     def text(self) -> str:
         """Return the answer, the verdict, each finding, and the rules without an answer."""
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
-        servers = counted(len(self.servers), "server")
-        head = f"{verdict}   {self.counts}\n{servers} read in {self.seconds:.1f} s; nothing was written"
-        held = "\n".join(wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose())
-        head = "\n".join([*(wrapped(each.answer) for each in self.forecasts), head])
-        rest = wrapped(f"Not examined: {'; '.join(self.unexamined)}") if self.unexamined else ""
-        return "\n\n".join(filter(None, [head, *map(self._finding, self._with(FAIL)), *self._unanswered(), rest, held]))
+        header = [
+            *(wrapped(forecast.answer) for forecast in self.forecasts),
+            f"{verdict}   {self.counts}",
+            f"{counted(len(self.servers), 'server')} read in {self.seconds:.1f} s; nothing was written",
+        ]
+        findings = [self._finding(result) for result in self._results_with(FAIL)]
+        paragraphs = ["\n".join(header), *findings, *self._unanswered(), *self._closing_paragraphs()]
+        return "\n\n".join(filter(None, paragraphs))
+
+    def _closing_paragraphs(self) -> Iterator[str]:
+        """Yield what was not examined and, with `--verbose`, the rules that hold."""
+        if self.unexamined:
+            yield wrapped(f"Not examined: {'; '.join(self.unexamined)}")
+        if is_verbose():
+            yield "\n".join(wrapped(f"✓ {each.rule}: {each.title}") for each in self._results_with(PASS))
 
     def stored(self) -> dict[str, object]:
         """Return its part of the JSON file."""
@@ -149,59 +166,68 @@ class ConformanceReport:
             "rules": to_json(self.results),
         }
 
-    def _with(self, status: str) -> list[RuleResult]:
+    def _results_with(self, status: str) -> list[RuleResult]:
         """Return the results that have this status."""
         return [each for each in self.results if each.status == status]
 
-    def _unshown(self) -> dict[str, str]:
+    def _reasons_against_pass(self) -> dict[str, str]:
         """Return why there is no pass although no rule objects, by store."""
         if not self.error and all(each.status == OFF for each in self.results):
             return {"cluster": "No rule was applied."}
-        objecting = {each.store for each in self.results if each.status not in (PASS, OFF)}
-        open_ones = (each for each in self.forecasts if each.outcome != WORKS and not each.is_waived)
-        return {each.store: each.answer for each in open_ones if each.store not in objecting}
+        stores_with_objection = {each.store for each in self.results if each.status not in (PASS, OFF)}
+        doubtful = [each for each in self.forecasts if each.outcome != WORKS and not each.is_waived]
+        return {each.store: each.answer for each in doubtful if each.store not in stores_with_objection}
 
     def _finding(self, result: RuleResult) -> str:
         lines = [f"✗ {result.rule}: {result.why}", f"  Effect: {result.effect}", f"  Fix: {result.fix}"]
         return "\n".join([*map(wrapped, lines), f"  {self._proof(result)}"])
 
     def _proof(self, result: RuleResult) -> str:
+        """Return the command with which the user can see a broken rule's effect."""
         return f"Proof, only on a test installation: {self.test_run} {result.experiment}"
 
     def _unanswered(self) -> Iterator[str]:
-        """Yield one paragraph for all rules that have the same reason."""
+        """Yield the paragraphs on the rules that gave no answer. Rules with the same reason share one."""
         alike = defaultdict(list)
-        for each in (*self._with(UNKNOWN), *self._with(NOT_CHECKED), *self._with(OFF)):
+        for each in (*self._results_with(UNKNOWN), *self._results_with(NOT_CHECKED), *self._results_with(OFF)):
             alike[COUNTED[each.status].capitalize(), each.why, each.fix].append(each.rule)
-        for (word, why, grant), rules in alike.items():
-            lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}", grant and f"  To check it: {grant}"]
-            yield "\n".join(map(wrapped, filter(None, lines)))
-        for each in (one for one in self.results if one.not_understood and one.status != NOT_CHECKED):
-            yield wrapped(f"Not understood by {each.rule}: {'; '.join(each.not_understood)}")
+        for (word, why, fix), rules in alike.items():
+            lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}"]
+            if fix:
+                lines.append(f"  To check it: {fix}")
+            yield "\n".join(map(wrapped, lines))
+        for each in self.results:
+            if each.not_understood and each.status != NOT_CHECKED:  # such a rule has its paragraph above
+                yield wrapped(f"Not understood by {each.rule}: {'; '.join(each.not_understood)}")
 
     def suite(self, among_others: bool) -> ElementTree.Element:
-        """Return its part of the JUnit file. CI tells cases apart by their class, so that then names the cluster."""
+        """Return its part of the JUnit file. If it is `among_others`, each case's class begins with the cluster."""
         suite = ElementTree.Element("testsuite", name="conformance")
-        ElementTree.SubElement(
-            ElementTree.SubElement(suite, "properties"), "property", name="cluster", value=printable(self.title)
-        )
+        properties = ElementTree.SubElement(suite, "properties")
+        ElementTree.SubElement(properties, "property", name="cluster", value=printable(self.title))
         if self.error:
             case = ElementTree.SubElement(suite, "testcase", classname="cluster", name="can-be-read", time="0")
             ElementTree.SubElement(case, "error", message=printable(self.answer))
-        for each in self.results:
-            time, line = f"{self.seconds / len(self.results):.3f}", xml_text(f"{each.status}: {each.line()}")
-            case = ElementTree.SubElement(suite, "testcase", classname=each.component, name=each.rule, time=time)
-            if each.status not in (PASS, OFF):
-                proof = xml_text(f"\n{self._proof(each)}") if each.status == FAIL else ""
-                ElementTree.SubElement(case, "failure", type=each.status, message=line).text = line + proof
-            elif each.status == OFF:
-                ElementTree.SubElement(case, "skipped", message=line).text = line
-        for store, why in self._unshown().items():
+        suite.extend([self._test_case(result) for result in self.results])
+        for store, why in self._reasons_against_pass().items():
             case = ElementTree.SubElement(suite, "testcase", classname=store, name="successor", time="0")
             ElementTree.SubElement(case, "failure", type=UNKNOWN, message=xml_text(why))
-        for case in suite.iter("testcase") if among_others else ():
-            case.set("classname", f"{printable(self.title)}.{case.get('classname')}")
+        if among_others:  # CI tells cases apart only by their class and name
+            for case in suite.iter("testcase"):
+                case.set("classname", f"{printable(self.title)}.{case.get('classname')}")
         return suite
+
+    def _test_case(self, result: RuleResult) -> ElementTree.Element:
+        """Return a rule's JUnit case, with an equal share of the time."""
+        time = f"{self.seconds / len(self.results):.3f}"
+        line = xml_text(f"{result.status}: {result.line()}")
+        case = ElementTree.Element("testcase", classname=result.component, name=result.rule, time=time)
+        if result.status == OFF:
+            ElementTree.SubElement(case, "skipped", message=line).text = line
+        elif result.status != PASS:
+            proof = xml_text(f"\n{self._proof(result)}") if result.status == FAIL else ""
+            ElementTree.SubElement(case, "failure", type=result.status, message=line).text = line + proof
+        return case
 
 
 def printable(text: str) -> str:
@@ -211,6 +237,7 @@ def printable(text: str) -> str:
 
 def wrapped(line: str, indent: int = 4) -> str:
     """Wrap a line outside its commands, and indent the further lines."""
+    # A `command` must stay on one line to be copied, so its spaces are hidden as NUL during the wrapping.
     tied = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), printable(line))
     width = max(40, shutil.get_terminal_size().columns)
     filled = textwrap.fill(tied, width, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False)
