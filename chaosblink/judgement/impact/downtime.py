@@ -1,12 +1,15 @@
 """Finds the time without writes in each round of an experiment, and the promise that limits it.
 
-A path is one measuring client, such as `postgresql/fresh`. A round's downtime is that of its worst writing path.
+A round is one injection of a fault. A path is one measuring client, such as `postgresql/fresh`, and a round's downtime
+is that of its worst writing path. A promise is an assertion such as "these paths are back within `bound` ms". A checker
+tests it, and its `Verdict` is the result over all rounds. One promise may cover writers and logins together, so the
+report needs this module to tell how the writes alone fared.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 from typing import Generic, TypeVar
 
@@ -77,8 +80,9 @@ def downtimes(verdicts: Sequence[Verdict], rounds: Sequence[R]) -> list[Downtime
     about_writes = [each for each in verdicts if each.checker in TIMED and covers_a_writer(each.terms.paths)]
     if promised := [_under_promise(each, rounds) for each in about_writes if each.verdict != NOT_RUN]:
         return sorted(promised, key=_importance)
-    longest = (_longest(one, [path.path for path in one.paths]) for one in rounds)
-    return [Downtime("", None, NOT_RUN, [each for each in longest if each], [], None)]
+    longest = (_longest(measured, [path.path for path in measured.paths]) for measured in rounds)
+    with_writes = [downtime for downtime in longest if downtime]
+    return [Downtime(checker="", bound=None, verdict=NOT_RUN, rounds=with_writes, not_counted=[], judged_ms=None)]
 
 
 def covers_a_writer(paths: Sequence[str]) -> bool:
@@ -92,25 +96,34 @@ def of_servers(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
 
 def _importance(downtime: Downtime[R]) -> tuple[int, bool, float]:
+    """Return the key that sorts by the worse verdict, then late writes before late logins, then the longer time."""
     longest = downtime.worst.ms if downtime.worst else downtime.judged_ms or 0
     return ORDER.index(downtime.verdict), downtime.only_logins_late, -longest
 
 
 def _under_promise(verdict: Verdict, rounds: Sequence[R]) -> Downtime[R]:
-    checker, bound, paths = verdict.checker, verdict.bound, verdict.terms.paths
+    """Return the downtimes of the writers that one promise covers."""
+    paths = verdict.terms.paths
     counted: list[RoundDowntime[R]] = []
     not_counted: list[RoundDowntime[R]] = []
-    for one in rounds:
-        if longest := _longest(one, paths):
-            (counted if verdict.counts_round(one.recorded.number) else not_counted).append(longest)
-    if not counted or checker == AFTER_HEAL:
-        return Downtime(checker, bound, verdict.verdict, counted, not_counted, verdict.worst)
+    for measured in rounds:
+        if not (longest := _longest(measured, paths)):
+            continue
+        if verdict.counts_round(measured.recorded.number):
+            counted.append(longest)
+        else:
+            not_counted.append(longest)
+    downtime = Downtime(verdict.checker, verdict.bound, verdict.verdict, counted, not_counted, judged_ms=verdict.worst)
+    if not counted or verdict.checker == AFTER_HEAL:
+        return downtime
+
     # The verdict's own figure may be that of the logins, so the writers' is taken from the rounds.
-    rounds_and_outages = [(one.round.recorded, each) for one in counted for each in _outages(one.round, paths)]
-    judged_ms = max(judged(outage, recorded, verdict) for recorded, outage in rounds_and_outages)
-    in_time = bool(bound and judged_ms <= bound) and all(each.complete for each in counted)
-    only_logins_late = in_time and LOGIN in paths and verdict.verdict in (FAIL, NOT_TIMED)
-    return Downtime(checker, bound, verdict.verdict, counted, not_counted, judged_ms, only_logins_late)
+    judged_ms = max(
+        judged(outage, each.round.recorded, verdict) for each in counted for outage in _outages(each.round, paths)
+    )
+    writes_in_time = bool(verdict.bound and judged_ms <= verdict.bound) and all(each.complete for each in counted)
+    only_logins_late = writes_in_time and LOGIN in paths and verdict.verdict in (FAIL, NOT_TIMED)
+    return replace(downtime, judged_ms=judged_ms, only_logins_late=only_logins_late)
 
 
 def judged(outage: Outage, recorded: Round, verdict: Verdict) -> float:
@@ -119,14 +132,14 @@ def judged(outage: Outage, recorded: Round, verdict: Verdict) -> float:
     return outage.judged_longest_ms(recorded, bound) if verdict.checker == EACH else outage.judged_ms(recorded, bound)
 
 
-def _longest(one: R, paths: Sequence[str]) -> RoundDowntime[R] | None:
+def _longest(measured: R, paths: Sequence[str]) -> RoundDowntime[R] | None:
     """Return the longest time of the writers among `paths`; None if none wrote after the fault."""
-    longest = max(_outages(one, paths), key=lambda each: (each.down_at_end, each.ms), default=None)
-    return RoundDowntime(one, longest) if longest else None
+    longest = max(_outages(measured, paths), key=lambda each: (each.down_at_end, each.ms), default=None)
+    return RoundDowntime(measured, longest) if longest else None
 
 
-def _outages(one: MeasuredRound, paths: Sequence[str]) -> list[Outage]:
+def _outages(measured: MeasuredRound, paths: Sequence[str]) -> list[Outage]:
     """Return the outage of each of a promise's `paths` that wrote after the fault."""
-    named = [one.recorded.named(path) for path in paths]
-    outages = [path.outage for path in one.paths if path.path in named and path.writes and path.outage]
+    named = [measured.recorded.named(path) for path in paths]  # fills in placeholders such as `{store}`
+    outages = [path.outage for path in measured.paths if path.path in named and path.writes and path.outage]
     return [each for each in outages if each.operations]

@@ -1,7 +1,9 @@
 """Measures one round for the report: the outage of each path, the losses of each store, and how users were served.
 
-A path is one measuring client, such as `postgresql/fresh` or `login`; the user's own applications begin with
-OWN_PATH. A store is one replicated database. `t0` is the moment at which the fault took effect.
+A round is one injection of a fault, which took effect at `t0` (ns). A store is one replicated database. A path is one
+measuring client, such as `postgresql/fresh` or `login`; those of the user's own applications begin with OWN_PATH.
+A stock client is a client library with its default settings, and its operations are in `recorded.applications`.
+Locust makes the background load. After the round, we read each server's data once more: these are the final reads.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from chaosblink.recording.files import JOURNAL, LOAD, read_object
 from chaosblink.recording.stock_writes import not_looked_for
 
 KindsOfWrites = Callable[[Round], tuple[dict[str, Tally], bool]]
-"""A product's `Server.kinds_of_writes`."""
+"""A product's function that returns a round's `kinds_of_writes` and `only_confirmed`; see `MeasuredRound`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +46,7 @@ class PathFigures:
     unknown: int
     outage: Outage | None
     writes: bool = True
+    """Whether it wrote anything."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,10 +57,12 @@ class StoreFigures:
     acknowledged: int
     lost: int | None
     phantom: int | None
+    """Writes that are stored although they were refused or never sent."""
     duplicate: int | None
     why: str = ""
+    """Why a server could not be read fully."""
     lost_directly: int = 0
-    """How many of the lost writes were those of our direct writer."""
+    """How many of the lost writes went straight to the leader, past any proxy."""
 
 
 class PathError(NamedTuple):
@@ -80,7 +85,12 @@ class Total(NamedTuple):
 
 def total(stores: Collection[StoreFigures]) -> Total:
     """Add up stores, or the rounds of one store."""
-    return Total(*(sum(getattr(each, name) or 0 for each in stores) for name in Total._fields))
+    return Total(
+        acknowledged=sum(store.acknowledged for store in stores),
+        lost=sum(store.lost or 0 for store in stores),
+        phantom=sum(store.phantom or 0 for store in stores),
+        duplicate=sum(store.duplicate or 0 for store in stores),
+    )
 
 
 @dataclass(frozen=True)
@@ -109,10 +119,12 @@ class MeasuredRound:
     """Whether the old leader came back before any other took over."""
     _: KW_ONLY
     kinds_of_writes: dict[str, Tally] = field(default_factory=dict)
+    """Counts for each kind of write that the product tells apart."""
     only_confirmed: bool = False
     """Whether the promises cover only the writes that a replica confirmed."""
     served: Served = field(default_factory=Served)
     overlaps: list[TwoLeaders] = field(default_factory=list)
+    """The times in which two servers led at once."""
     people: Counter[str] = field(default_factory=Counter)
     """Locust's arriving people, by what became of them."""
     libraries: dict[str, float] = field(default_factory=dict)
@@ -125,7 +137,7 @@ class MeasuredRound:
 
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
-        outages = [one.outage for one in self.paths if one.focus and one.outage]
+        outages = [path.outage for path in self.paths if path.focus and path.outage]
         return max((outage.ms if outage.ended else float("inf") for outage in outages), default=-1.0)
 
 
@@ -138,21 +150,32 @@ def sent(recorded: Round) -> dict[str, float]:
     """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
     rates: dict[str, float] = {}
     for path, client in recorded.clients.items():
-        source = "to your paths" if path.startswith(OWN_PATH) else ""
-        source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
+        source = _source_of_load(path)
         starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
         if source and starts and starts[-1] > starts[0]:
-            rates[source] = rates.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+            per_second = (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+            rates[source] = rates.get(source, 0) + per_second
     return rates
+
+
+def _source_of_load(path: str) -> str:
+    """Return the report's words for a source of load; empty for a path that only probes."""
+    if path == LOCUST:
+        return "by Locust"
+    if path == OWN_LOAD:
+        return "by your locustfile"
+    return "to your paths" if path.startswith(OWN_PATH) else ""
 
 
 def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> MeasuredRound:
     """Return the figures of a round that is `readable`. Without a t0, it has none about the time after the fault."""
-    shown, load = since_first_success(recorded), recorded.clients.get(LOCUST)
+    shown = since_first_success(recorded)
+    load = recorded.clients.get(LOCUST)
     paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     operations = [*shown.operations, *(load.operations if load else ())]
-    errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
-    redundant_ms, (kinds_of_writes, only_confirmed) = recorded.settings.get("redundant_ms"), kinds(recorded)
+    errors = Counter((op.path, op.outcome, op.said or op.reason) for op in operations if op.outcome != "ok")
+    redundant_ms = recorded.settings.get("redundant_ms")
+    kinds_of_writes, only_confirmed = kinds(recorded)
     without_fault = MeasuredRound(
         recorded=shown,
         journal=journal,
@@ -174,7 +197,7 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
     if (t0 := recorded.t0) is None:
         return without_fault
     libraries = {op.path for op in recorded.applications} & recorded.clients.keys()
-    is_maintenance = maintenance.facts(recorded)  # which has no single failover
+    is_maintenance = maintenance.facts(recorded)  # the user's own command, which has no single failover
     return replace(
         without_fault,
         recovery=None if is_maintenance else recovery_of(recorded),
@@ -189,16 +212,17 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
 
 
 def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
-    """Return the round without a damaged load, its journal, and which files cannot be used."""
+    """Return the round without Locust's recording if that is damaged, its journal, and which files cannot be used."""
     problems = dict(recorded.problems)
     if recorded.load is None and recorded.with_logins:
         problems[LOAD] = f"{LOAD} is missing"
     try:
-        recorded.clients.get(LOCUST)
+        recorded.clients.get(LOCUST)  # the first access parses Locust's recording
     except (KeyError, TypeError) as error:
         problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
         recorded = replace(recorded, load=None)
-    journal = read_object(recorded.folder / JOURNAL, problems) if recorded.settings.get("toolkit", True) else {}
+    ran_in_toolkit = recorded.settings.get("toolkit", True)
+    journal = read_object(recorded.folder / JOURNAL, problems) if ran_in_toolkit else {}
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
@@ -210,12 +234,14 @@ def since_first_success(recorded: Round) -> Round:
 
     What a client did before it had signed in or made its table is left out: it says nothing about the platform.
     """
-    clients = gathered(recorded.settings.get("paths", {}), recorded.operations, (), ())
+    clients = gathered(recorded.settings.get("paths", {}), recorded.operations, stock=(), requests=())
     shown: list[Operation] = []
     for client in clients.values():
-        good = (one.start for one in client.operations if one.outcome == "ok" and one.start < (recorded.t0 or 0))
-        first = next(good, 0)
-        shown += [one for one in client.operations if one.start >= first]
+        successes_before_fault = (
+            op.start for op in client.operations if op.outcome == "ok" and op.start < (recorded.t0 or 0)
+        )
+        first_success = next(successes_before_fault, 0)
+        shown += [op for op in client.operations if op.start >= first_success]
     return replace(recorded, operations=shown)
 
 
@@ -224,38 +250,45 @@ def _path(recorded: Round, path: str, operations: list[Operation]) -> PathFigure
     counts = Counter(operation.outcome for operation in operations)
     interval = settings.get("interval_ms")
     return PathFigures(
-        path,
-        bool(settings.get("focus", store_of(path) in (recorded.store, "login"))),
-        float(interval) if isinstance(interval, int | float) else None,
-        len(operations),
-        counts["ok"],
-        counts["fail"],
-        counts["unknown"],
-        None if recorded.t0 is None else outage_of(recorded.clients[path], recorded.t0),
-        any(operation.writes for operation in operations),
+        path=path,
+        focus=bool(settings.get("focus", store_of(path) in (recorded.store, "login"))),
+        interval_ms=float(interval) if isinstance(interval, int | float) else None,
+        total=len(operations),
+        acknowledged=counts["ok"],
+        failed=counts["fail"],
+        unknown=counts["unknown"],
+        outage=None if recorded.t0 is None else outage_of(recorded.clients[path], recorded.t0),
+        writes=any(operation.writes for operation in operations),
     )
 
 
 def _stores(recorded: Round) -> list[StoreFigures]:
-    written = {store_of(one.path) for one in recorded.operations if one.writes and "/" in one.path}
-    stores = written | {read.store for read in recorded.final_reads}
-    writes: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
-    for one in recorded.written:
-        writes.get(store_of(one.path), []).append(one)
-    return [_store(recorded, store, own) for store, own in writes.items()]
+    """Return the figures of each store that was written to or read at the end."""
+    # Only a path of the form `store/client` names a store.
+    written_to = {store_of(op.path) for op in recorded.operations if op.writes and "/" in op.path}
+    stores = written_to | {read.store for read in recorded.final_reads}
+    writes_by_store: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
+    for op in recorded.written:
+        if (store := store_of(op.path)) in writes_by_store:
+            writes_by_store[store].append(op)
+    return [_store(recorded, store, writes) for store, writes in writes_by_store.items()]
 
 
 def _store(recorded: Round, store: str, writes: list[Operation]) -> StoreFigures:
-    acknowledged = sum(one.outcome == "ok" for one in writes)
+    """Compare a store's writes with the final read of each of its servers, and return the worst counts."""
+    acknowledged = sum(op.outcome == "ok" for op in writes)
     reads = [read for read in recorded.final_reads if read.store == store]
-    copies = durability(writes, reads, store)
+    incomplete = [read for read in reads if not read.complete]
+    copies = durability(writes, reads, store)  # one for each server that was read fully
     if not any(copy.role in LEADERS for copy in copies):
-        reasons = [read.why or "incomplete" for read in reads if not read.complete]
-        return StoreFigures(store, acknowledged, None, None, None, "; ".join(reasons) or "no final read of a leader")
-    counts = [
-        (len(copy.lost + copy.lost_plain), len(copy.phantoms + copy.unwritten), len(copy.duplicates)) for copy in copies
-    ]
-    lost, phantom, duplicate = (max(column) for column in zip(*counts, strict=True))
-    unread = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
-    directly = max(copy.ways.get(DIRECTLY, 0) for copy in copies)
-    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(unread), directly)
+        why = "; ".join(read.why or "incomplete" for read in incomplete) or "no final read of a leader"
+        return StoreFigures(store, acknowledged, lost=None, phantom=None, duplicate=None, why=why)
+    return StoreFigures(
+        store,
+        acknowledged,
+        lost=max(len(copy.lost + copy.lost_plain) for copy in copies),
+        phantom=max(len(copy.phantoms + copy.unwritten) for copy in copies),
+        duplicate=max(len(copy.duplicates) for copy in copies),
+        why="; ".join(f"{read.instance}: {read.why or 'incomplete'}" for read in incomplete),
+        lost_directly=max(copy.ways.get(DIRECTLY, 0) for copy in copies),
+    )

@@ -1,4 +1,7 @@
-"""Measures how a round's clients and people were served before, during and after its fault.
+"""Measures how a round's clients and people were served before, during and after its fault, for the report.
+
+A round is one injection of a fault, which took effect at `t0` or `hit_at` (ns). Clients are known by their path. Three
+of them stand for users: the login prober (LOGIN), Locust, and the user's own locustfile (OWN_LOAD).
 
 The people are Locust's simulated users, who arrive at a rate, log in, and retry until they get in or give up.
 """
@@ -14,7 +17,7 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
-from chaosblink.judgement.checkers.people import FATES
+from chaosblink.judgement.checkers.people import FATES as NEVER_GOT_IN
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import waited_for_undo
@@ -48,7 +51,9 @@ def served(recorded: Round) -> Served:
     """Return how a round's clients were served; nothing if its fault was not recorded."""
     if (t0 := recorded.t0) is None:
         return Served()
-    clients, begun = recorded.clients.values(), fault_begun(recorded)
+    clients = recorded.clients.values()
+    # Compare each client's service before the fault began with its service once things had calmed down.
+    begun = fault_begun(recorded)
     calm = calm_since(clients, max(t0, recorded.reverted or 0))
     worse = dict.fromkeys(still_failing(recorded), FAILING)
     for client in clients:
@@ -66,20 +71,20 @@ def served(recorded: Round) -> Served:
 
 
 def _slowest_login_ms(recorded: Round) -> float | None:
+    """Return the longest login of the prober or of a person, among those that ended after the fault."""
     spans = [(op.start, op.end) for op in recorded.on(LOGIN)]
     spans += [(each.due, each.end) for each in recorded.arrivals if each.outcome in ("in", "gave up")]
     return max((milliseconds(end - start) for start, end in spans if end > recorded.hit_at), default=None)
 
 
 def _hit_a_majority(recorded: Round) -> bool:
+    """Return whether the round's faults took away more than half of the servers of the store under fault."""
     servers = {read.instance for read in recorded.final_reads if read.store == recorded.store}
-    hit = {
-        name
-        for bite in recorded.faults("bitten")
-        if traits_of(bite).removes == "server"
-        for name in bite.data["victims"]
-    }
-    return 2 * len(servers & hit) > len(servers)
+    removed = set()
+    for injection in recorded.faults("bitten"):  # the events that prove that a fault took effect
+        if traits_of(injection).removes == "server":
+            removed.update(injection.data["victims"])
+    return len(servers & removed) > len(servers) / 2
 
 
 def people(recorded: Round) -> Counter[str]:
@@ -97,9 +102,9 @@ class LockedOut:
 
 def locked_out(recorded: Round) -> LockedOut:
     """Return the people of a round who never got in."""
-    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in FATES)
-    after = frozenset(visit for visit in visits if visit[1] > recorded.hit_at)
-    return LockedOut(visits - after, after)
+    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in NEVER_GOT_IN)
+    after = frozenset((due, end) for due, end in visits if end > recorded.hit_at)
+    return LockedOut(before=visits - after, after=after)
 
 
 def _outcome(person: Arrival) -> str:

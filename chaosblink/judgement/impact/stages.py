@@ -1,7 +1,8 @@
 """Times the steps of a round's recovery: the loss is noticed, a new leader leads, and the proxy follows.
 
-The times come from the observer, which keeps asking each server for its own role (`role` events) and for the leader
-that it sees (`view` events). `t0` is the moment at which the fault took effect.
+A round is one injection of a fault, which took effect at `t0` (ns); victims are the servers that it hit. The times come
+from our observer, which keeps asking each server for its own role (`role` events) and for the leader that it sees
+(`view` events). The report shows these steps for each round.
 """
 
 from __future__ import annotations
@@ -45,41 +46,39 @@ class Recovery:
 
 
 def recovery_of(recorded: Round) -> Recovery | None:
-    """Return a round's stages; None without a t0.
-
-    A server's answer counts from the moment at which it was asked.
-    """
+    """Return the steps of a round's recovery; None if its fault was not recorded."""
     t0 = recorded.t0
     if t0 is None:
         return None
-    changes = leadership(recorded, returns=True)
-    roles = sorted(roles_under_fault(recorded), key=_when)
-    led = any(map(leads, roles))
-    leader = _new_leader(roles, t0, _first_to_serve(recorded, changes)) if led else None
+    failover = leadership(recorded, returns=True)
+    roles = sorted(roles_under_fault(recorded), key=_asked_at)
+    ever_led = any(map(leads, roles))
+    leader = _new_leader(roles, t0, _first_to_serve(recorded, failover)) if ever_led else None
+
     noticed = _noticed(recorded, t0)
-    if leader and (noticed is None or _when(leader) < _when(noticed)):
-        noticed = leader
-    follows = _first_fresh_success(recorded, _when(leader)) if leader else None
-    kind = "not visible" if ENDPOINT in recorded.proof else changes.kind
-    return Recovery(
-        (
-            _from_event("noticed", noticed, t0),
-            _from_event("new leader", leader, t0),
-            Stage("proxy follows", ms_after(follows.end, t0), follows.server)
-            if follows
-            else Stage("proxy follows", None),
-        ),
-        kind if led else NO_LEADER,
-    )
+    if leader and (noticed is None or _asked_at(leader) < _asked_at(noticed)):
+        noticed = leader  # a server that takes the lead has noticed the loss by then
+
+    proxy_follows = Stage("proxy follows", None)
+    if leader and (success := _first_fresh_success(recorded, _asked_at(leader))):
+        proxy_follows = Stage("proxy follows", ms_after(success.end, t0), who=success.server)
+
+    if not ever_led:
+        kind = NO_LEADER
+    elif ENDPOINT in recorded.proof:  # a managed service shows only its endpoint, and not its servers
+        kind = "not visible"
+    else:
+        kind = failover.kind
+    return Recovery((_from_event("noticed", noticed, t0), _from_event("new leader", leader, t0), proxy_follows), kind)
 
 
-def _first_to_serve(recorded: Round, changes: Failover) -> str:
+def _first_to_serve(recorded: Round, failover: Failover) -> str:
     """Return the leader that ended the outage. After several failovers, that need not be the last one."""
-    if len(changes.promotions) < 2:
-        return changes.new_leader
+    if len(failover.promotions) < 2:
+        return failover.new_leader
     group = peers(recorded)
     served = (term for term in group.watched if term.since > recorded.hit_at and (term.writes or group.lasts(term)))
-    return next((term.server for term in served), changes.new_leader)
+    return next((term.server for term in served), failover.new_leader)
 
 
 def has_leader(recorded: Round) -> bool:
@@ -88,16 +87,18 @@ def has_leader(recorded: Round) -> bool:
 
 
 def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
-    """Return the first "I lead" after t0 from this server, or from any, unless it never stopped leading."""
-    led_before = {instance_of(event) for event in roles if _when(event) < t0 and leads(event)}
+    """Return the first event after t0 in which `server` begins to lead. If `server` is empty, any server will do."""
+    led_before = {instance_of(event) for event in roles if _asked_at(event) < t0 and leads(event)}
     stepped_down: set[str] = set()
     for event in roles:
-        if _when(event) < t0:
+        if _asked_at(event) < t0:
             continue
         name = instance_of(event)
         if not leads(event):
             stepped_down.add(name)
-        elif server in ("", name) and (name not in led_before or name in stepped_down):
+            continue
+        never_stopped_leading = name in led_before and name not in stepped_down
+        if server in ("", name) and not never_stopped_leading:
             return event
     return None
 
@@ -105,10 +106,11 @@ def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
 def _noticed(recorded: Round, t0: int) -> Event | None:
     """Return the first view after t0 in which an instance no longer sees a victim as leader."""
     victims = set(victims_of(recorded))
-    believers: set[tuple[str, str, str]] = set()
+    believers: set[tuple[str, str, str]] = set()  # the viewers whose last view before t0 had a victim as leader
     for event in recorded.events:
         if event.kind != "view" or instance_of(event) in victims:
             continue
+        # One server may watch several groups, and `of` names the group that this view is about.
         viewer = (str(event.data.get("component")), instance_of(event), str(event.data.get("of")))
         sees_victim = event.data.get("sees") in victims
         if event.at < t0 and sees_victim:
@@ -121,6 +123,7 @@ def _noticed(recorded: Round, t0: int) -> Event | None:
 
 
 def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
+    """Return the first success from `after` (ns) on, of the client that connects anew for each write."""
     fresh = recorded.on(f"{recorded.store}/fresh")
     successes = (operation for operation in fresh if operation.outcome == "ok" and operation.start >= after)
     return min(successes, key=lambda operation: operation.end, default=None)
@@ -132,12 +135,12 @@ def instance_of(event: Event) -> str:
 
 
 def leads(event: Event) -> bool:
-    """Return whether a server says in this event that it is the leader."""
+    """Return whether a server says in this event that it leads. WORKS is the role in a component without a leader."""
     return says_it_leads(event) and event.data["role"] != WORKS
 
 
-def _when(event: Event) -> int:
-    """Return the earlier bound: when the question was sent, if known."""
+def _asked_at(event: Event) -> int:
+    """Return when the observer sent its question, if known. The answer may already have been true then."""
     asked = event.data.get("asked")
     return int(asked) if isinstance(asked, int) and asked <= event.at else event.at
 
@@ -145,7 +148,8 @@ def _when(event: Event) -> int:
 def _from_event(name: str, event: Event | None, t0: int) -> Stage:
     if event is None:
         return Stage(name, None)
-    return Stage(name, ms_after(max(_when(event), t0), t0), instance_of(event), (event.at - _when(event)) / 1e6)
+    asked_at = _asked_at(event)
+    return Stage(name, ms_after(max(asked_at, t0), t0), who=instance_of(event), bracket_ms=(event.at - asked_at) / 1e6)
 
 
 def ms_after(at: int, t0: int) -> float:
@@ -154,7 +158,7 @@ def ms_after(at: int, t0: int) -> float:
 
 
 def victims_of(recorded: Round) -> list[str]:
-    """Return the fault's victims, from round.json or else from the timeline."""
+    """Return the servers that the fault hit: from round.json, or else from the event that proves its effect."""
     bitten = recorded.faults("bitten")
     named = recorded.settings.get("victims") or (bitten[0].data.get("victims") if bitten else None)
     return [str(victim) for victim in named or []]
