@@ -1,4 +1,9 @@
-"""Explains a round in which the store took writes again, while the user's application did not follow it."""
+"""Explains a round in which the store took writes again, while the user's application did not follow it.
+
+A round is one injection of a fault, and a path is one measuring client. Some paths write straight to the store (the
+replicated database), and those that begin with OWN_PATH call the user's applications. The diagnosis of a broken promise
+compares the two, to tell a slow failover from an application that does not reconnect.
+"""
 
 from __future__ import annotations
 
@@ -19,23 +24,28 @@ ADDRESS = (
 )
 
 
-def left_behind(broken: Verdict, verdicts: Sequence[Verdict], one: RoundFigures) -> Outage | None:
-    """Return the outage of the broken promise's path, if that clearly outlasted the store's own."""
-    store = downtimes(of_servers(verdicts), [one])[0]
-    is_late = store.verdict == FAIL and not store.in_time
-    if not (longest := store.worst) or not longest.complete or is_late or longest.outage.path.startswith(OWN_PATH):
+def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
+    """Return the outage of an application under the broken promise, if it clearly outlasted that of the store."""
+    store_downtime = downtimes(of_servers(verdicts), [figures])[0]
+    store_outage = store_downtime.worst
+    if not store_outage or not store_outage.complete:
         return None
-    own = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
-    outages = (path.outage for path in one.paths if path.path in own and path.outage)
-    return next((each for each in outages if each.ms >= longest.ms + BRIEF_MS), None)
+    store_was_late = store_downtime.verdict == FAIL and not store_downtime.in_time
+    is_an_application = store_outage.outage.path.startswith(OWN_PATH)  # then there is no store to compare with
+    if store_was_late or is_an_application:
+        return None
+    applications = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
+    outages = (path.outage for path in figures.paths if path.path in applications and path.outage)
+    return next((outage for outage in outages if outage.ms >= store_outage.ms + BRIEF_MS), None)
 
 
-def both_times(outage: Outage, verdicts: Sequence[Verdict], one: RoundFigures) -> str:
+def both_times(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
-    longest = downtimes(of_servers(verdicts), [one])[0].worst
-    assert longest is not None
-    store = class_of(store_of(longest.outage.path).partition("-")[0]).title
-    back = f"took writes again after {seconds(longest.ms)}" if longest.ms else "kept taking writes"
+    store_outage = downtimes(of_servers(verdicts), [figures])[0].worst
+    assert store_outage is not None
+    product = store_of(store_outage.outage.path).partition("-")[0]  # a store's name begins with its product
+    store = class_of(product).title
+    back = f"took writes again after {seconds(store_outage.ms)}" if store_outage.ms else "kept taking writes"
     down = "was down for" if outage.ended else "was still down after"
     name = store_of(outage.path).removeprefix(OWN_PATH)
     return f"{store} {back}, but your application ({name}) {down} {seconds(outage.ms)}."

@@ -1,4 +1,8 @@
-"""Lists the promises that were not kept, the most urgent first, and groups those that share a reason."""
+"""Lists the promises that were not kept, the most urgent first, and groups those that share a reason.
+
+A promise is an assertion about an experiment, and a `Verdict` is its result over all rounds (injections of the fault).
+Tests and conformance rules have verdicts too. The report's summaries use this list, so that one cause appears once.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +26,9 @@ class Broken:
     verdict: str
     why: str
     reproduce: str
+    """The command that repeats it."""
     measured: str = ""
-    """The worst round's time, or its share of another time; empty for a count, which the answers show."""
+    """The worst round's time, or its share of another time; empty for a count, which the report shows elsewhere."""
     follows_from: str = ""
     """The reason of another promise, if this one broke only as a consequence."""
     lost_data: bool = False
@@ -34,16 +39,18 @@ class Broken:
     @property
     def quoted(self) -> str:
         """Its sentence as a quotation. On its own, the sentence would read as if it had come true."""
+        # The test suites have a pseudo-experiment, and a condition of the whole run has no experiment.
         noun = {SUITES: "test", "": "condition"}.get(self.experiment, "promise")
         return f'the {noun} "{self.sentence}"'
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
     """Return one broken promise for each reason, and how many more have the same one. Lost data comes first."""
-    alike: dict[tuple[str, str, str], list[Broken]] = {}
-    for one in sorted(broken, key=urgency):
-        alike.setdefault((one.experiment, one.verdict, one.follows_from or one.why), []).append(one)
-    return [(first, len(more)) for first, *more in alike.values()]
+    by_reason: dict[tuple[str, str, str], list[Broken]] = {}
+    for promise in sorted(broken, key=urgency):
+        reason = promise.follows_from or promise.why
+        by_reason.setdefault((promise.experiment, promise.verdict, reason), []).append(promise)
+    return [(first, len(more)) for first, *more in by_reason.values()]
 
 
 def urgency(broken: Broken) -> tuple[bool, int]:
@@ -52,8 +59,12 @@ def urgency(broken: Broken) -> tuple[bool, int]:
 
 
 def first_reasons(broken: Iterable[Broken], most: int) -> list[tuple[Broken, int]]:
-    """Return the `most` urgent reasons, and every further one that is about lost data."""
-    return [each for position, each in enumerate(reasons(broken)) if position < most or each[0].lost_data]
+    """Return the first `most` entries of `reasons`, and every further one that is about lost data."""
+    return [
+        (promise, more)
+        for position, (promise, more) in enumerate(reasons(broken))
+        if position < most or promise.lost_data
+    ]
 
 
 def alike(more: int) -> str:
@@ -82,26 +93,35 @@ def not_kept(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> l
 
 
 def with_one_cause(broken: list[Broken], promised: list[Verdict]) -> list[Broken]:
-    """Show a single point of failure once, together with the times that are late because we kept it away."""
+    """Put a single point of failure first, and mark the late recoveries that only follow from it.
+
+    Without that server, service could not return before we undid the fault, so they have no cause of their own.
+    """
     checkers = {each.promise: each.checker for each in promised}
-    cause = next((one for one in broken if checkers.get(one.promise) == CHECKER and one.verdict == FAIL), None)
+    cause = next((entry for entry in broken if checkers.get(entry.promise) == CHECKER and entry.verdict == FAIL), None)
     if cause is None:
         return broken
-    aided = {each.promise for each in promised if each.needed_undo}
-    others = (one for one in broken if one is not cause)
-    return [cause, *(replace(one, follows_from=cause.why) if one.promise in aided else one for one in others)]
+    needed_undo = {each.promise for each in promised if each.needed_undo}
+    others = (entry for entry in broken if entry is not cause)
+    marked = (replace(entry, follows_from=cause.why) if entry.promise in needed_undo else entry for entry in others)
+    return [cause, *marked]
 
 
 def _plain_reason(verdict: Verdict) -> str:
-    """Word the facts of each round. What several rounds have in common is said once."""
-    rounds: dict[str, list[str]] = {}
-    of_rounds = [fact for fact in verdict.facts if fact.round is not None]
-    for number, facts in groupby(of_rounds, key=lambda fact: fact.round):
-        rounds.setdefault("; ".join(fact.text for fact in facts), []).append(str(number))
-    return "; ".join(f"{'rounds' if each[1:] else 'round'} {names(each)}: {text}" for text, each in rounds.items())
+    """Word the checker's facts by round, as in `rounds 1 and 3: ...; round 2: ...`."""
+    rounds_by_text: dict[str, list[str]] = {}
+    about_rounds = [fact for fact in verdict.facts if fact.round is not None]
+    for number, facts in groupby(about_rounds, key=lambda fact: fact.round):
+        text = "; ".join(fact.text for fact in facts)
+        rounds_by_text.setdefault(text, []).append(str(number))
+    return "; ".join(
+        f"{'rounds' if len(numbers) > 1 else 'round'} {names(numbers)}: {text}"
+        for text, numbers in rounds_by_text.items()
+    )
 
 
 def _measured(verdict: Verdict) -> str:
+    """Word the worst round's figure if it is a time or a percentage. A unit may go on, as in `ms after ...`."""
     worst, unit = verdict.measured.max, verdict.unit
     if not isinstance(worst, int | float) or not worst or verdict.verdict == UNKNOWN:
         return ""

@@ -1,13 +1,19 @@
 """Says where the seconds of an outage went, as in `4.2 s without writes: 3.1 s until a standby led, then ...`.
 
-It divides the worst round's outage into stages at the moments of its `Course`. A `Wait` is a delay that follows from a
-server's settings, such as a failure detector's timeout. A setting is named only if its wait accounts for a stage.
+The report shows this for the worst round (one injection) of a fault. The outage is divided into stages at the moments
+of the round's `Course`: we undid the fault, a server led, it acknowledged a write, the proxy followed. All times are
+ms after the fault.
+
+A `Wait` is a delay that follows from a server's settings, such as a failure detector's timeout. A stage is "explained"
+if such a wait fits its length, and only then are the settings named. A path is one measuring client, and a stock
+client is a client library with its default settings.
 """
 
 from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
 from chaosblink.history import OWN_PATH, store_of
@@ -21,6 +27,8 @@ CLIENTS, FAULT, OTHER = "clients", "fault", "other"
 """The stages without a `Wait`: the clients' pools or the application, the fault's own length, and all the rest."""
 SHORTEST_MS = 150.0
 """A shorter stage counts to the one before it, because the probers are hardly more precise."""
+_ROUNDING_MS = 100
+"""Stages are shown in tenths of a second."""
 _RETURNING = "to recover from it"
 NOT_READ = "The failover's settings could not be read."
 
@@ -30,9 +38,11 @@ class OutageStage:
     """One stage of an outage, in ms after the fault. `cause` is the sentence of the wait that accounts for it."""
 
     stage: str
+    """What the stage waits for: LEADER, WRITES, PROXY, CLIENTS, FAULT or OTHER."""
     start_ms: float
     end_ms: float
     words: str
+    """The words after its length, such as `until a standby led`."""
     cause: str = ""
     settings: list[str] = field(default_factory=list)
     unexplained: bool = False
@@ -45,22 +55,37 @@ class OutageStage:
         return self.end_ms - self.start_ms
 
 
+class _Milestone(NamedTuple):
+    """The moment that ends a stage. `end_ms` is None if the round did not have or record it."""
+
+    stage: str
+    end_ms: float | None
+    words: str
+
+
 def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]:
-    """Return the sentence about the worst round, and its stages; nothing if writes never stopped. It has no advice."""
+    """Return a text about the worst round's outage, and its stages.
+
+    Both are empty if writes never stopped, or if the round ran the user's maintenance command instead of a fault.
+    """
     worst = downtime.worst
     if worst is None or not worst.ms or worst.round.maintenance:
         return "", []
     course = worst.round.course
-    if downtime.checker == EACH or course.faults > 1:
+    has_several_faults = downtime.checker == EACH or course.faults > 1
+    if has_several_faults:
         return f"{_total(worst)}, from several faults in a row; they are not divided into stages.", []
-    stages = [_with_cause(each, course) for each in _stages(worst)]
+
+    stages = [_find_cause(stage, course) for stage in _stages(worst)]
     sentences = [divided(worst, stages)]
-    sentences += [f"{each.cause}{_names(each.settings)}." for each in stages if each.cause]
-    if any(each.unexplained and each.stage == LEADER for each in stages) and not _waits(course, LEADER):
-        sentences += [] if course.planned else [NOT_READ]
-    client, ms = course.slowest_stock_client
-    if worst.complete and (more := ms - worst.ms) >= BRIEF_MS:
-        sentences.append(f"The stock client {client} needed {seconds(more)} more.")
+    sentences += [f"{stage.cause}{_in_brackets(stage.settings)}." for stage in stages if stage.cause]
+    failover_is_unexplained = any(stage.unexplained and stage.stage == LEADER for stage in stages)
+    if failover_is_unexplained and not _waits(course, LEADER) and not course.planned:
+        sentences.append(NOT_READ)
+    client, client_ms = course.slowest_stock_client
+    extra_ms = client_ms - worst.ms
+    if worst.complete and extra_ms >= BRIEF_MS:
+        sentences.append(f"The stock client {client} needed {seconds(extra_ms)} more.")
     return " ".join(sentences), stages
 
 
@@ -68,43 +93,49 @@ def _total(worst: RoundDowntime[RoundFigures]) -> str:
     return f"{'' if worst.complete else 'Over '}{seconds(worst.ms)} without writes"
 
 
-def _names(settings: list[str]) -> str:
+def _in_brackets(settings: list[str]) -> str:
     return f" ({', '.join(f'`{name}`' for name in settings)})" if settings else ""
 
 
 def divided(worst: RoundDowntime[RoundFigures], stages: list[OutageStage], mark: str = " (unexplained)") -> str:
-    """Word each stage. Their sums are rounded, so that the parts add up to the total."""
-    parts, so_far, shown = [], 0.0, 0.0
-    for each in stages:
-        so_far += each.ms
-        upto = worst.ms if each is stages[-1] else 100 * math.ceil(so_far / 100 - 1e-6)
-        length = seconds(max(upto - shown, 100) if shown else upto)
-        parts.append(f"{length} {each.words}{mark if each.unexplained else ''}")
-        shown = upto
+    """Return the sentence that lists the stages with their lengths. `mark` follows each unexplained one.
+
+    It rounds the running total instead of each length, so that the lengths shown add up to the total shown.
+    """
+    parts = []
+    exact_total_ms = 0.0
+    shown_total_ms = 0.0
+    for stage in stages:
+        exact_total_ms += stage.ms
+        rounded_up_ms = _ROUNDING_MS * math.ceil(exact_total_ms / _ROUNDING_MS - 1e-6)  # 1e-6 absorbs float errors
+        next_total_ms = worst.ms if stage is stages[-1] else rounded_up_ms
+        length_ms = max(next_total_ms - shown_total_ms, _ROUNDING_MS) if shown_total_ms else next_total_ms
+        parts.append(f"{seconds(length_ms)} {stage.words}{mark if stage.unexplained else ''}")
+        shown_total_ms = next_total_ms
     return f"{_total(worst)}: {', then '.join(parts)}."
 
 
 def _stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
-    """Divide the first outage at the moments that the round has recorded, and add the later ones.
+    """Divide the first interruption of writes at the round's milestones, and append any later interruptions.
 
     Each stage begins as unexplained, except the fault itself and the recovery from it.
     """
-    outage, stages = worst.outage, list[OutageStage]()
-    start, back = outage.spans[0]
-    never = _never_back(worst)
-    later = worst.ms - (back - start)
-    for stage, at, words in _moments(worst, back):
-        if at is None or (never and at >= back):
+    start_ms, back_ms = worst.outage.spans[0]
+    later_ms = worst.ms - (back_ms - start_ms)
+    stages: list[OutageStage] = []
+    for milestone in _milestones(worst, back_ms):
+        if milestone.end_ms is None or (_never_back(worst) and milestone.end_ms >= back_ms):
             continue
-        end = min(at, back)
-        if end - start >= SHORTEST_MS:
-            stages.append(OutageStage(stage, start, end, words, unexplained=stage != FAULT))
-            start = end
-    if back - start >= SHORTEST_MS or not stages:
-        stages.append(_rest(worst, stages, start, back))
+        end_ms = min(milestone.end_ms, back_ms)
+        if end_ms - start_ms >= SHORTEST_MS:
+            unexplained = milestone.stage != FAULT
+            stages.append(OutageStage(milestone.stage, start_ms, end_ms, milestone.words, unexplained=unexplained))
+            start_ms = end_ms
+    if back_ms - start_ms >= SHORTEST_MS or not stages:
+        stages.append(_rest(worst, stages, start_ms, back_ms))
     else:
-        stages[-1] = replace(stages[-1], end_ms=back)
-    return stages + _later(worst, back, later)
+        stages[-1] = replace(stages[-1], end_ms=back_ms)
+    return stages + _later_stages(worst, back_ms, later_ms)
 
 
 def _never_back(worst: RoundDowntime[RoundFigures]) -> bool:
@@ -112,47 +143,71 @@ def _never_back(worst: RoundDowntime[RoundFigures]) -> bool:
     return len(worst.outage.spans) == 1 and not worst.outage.ended
 
 
-def _later(worst: RoundDowntime[RoundFigures], back: float, later: float) -> list[OutageStage]:
-    """Divide the ms of `later` interruptions, which follow `back`. One may have lasted until our undo."""
-    outage, stages = worst.outage, []
-    undone = worst.round.course.undone_ms or 0.0
-    held = sum(undone - begin for begin, end in outage.spans if back <= begin < undone <= end)
-    others = [span for span in outage.spans if span[0] >= back]
-    if SHORTEST_MS <= held <= later:
-        others = [(begin, end) for begin, end in others if not begin < undone <= end]
-        stages.append(OutageStage(FAULT, back, back + held, "in a later interruption until the fault ended"))
-        back, later = back + held, later - held
-        if (rest := min(later, next(end for _, end in outage.spans if end >= undone) - undone)) >= 1:
-            stages.append(OutageStage(OTHER, back, back + rest, _RETURNING))
-            back, later = back + rest, later - rest
-    if later >= 1:  # the logs of the longest one are the place to look
-        start = max(others, key=lambda span: span[1] - span[0])[0] if others else back
-        stages.append(OutageStage(OTHER, start, start + later, "in later interruptions", unexplained=True))
+def _later_stages(worst: RoundDowntime[RoundFigures], back_ms: float, later_ms: float) -> list[OutageStage]:
+    """Return the stages of the interruptions after the first, which ended at `back_ms`. They last `later_ms` in all.
+
+    An interruption that lasted until we undid the fault is put down to the fault. All others are one unexplained stage.
+    """
+    spans = worst.outage.spans
+    undone_ms = worst.round.course.undone_ms or 0.0
+    until_undo_ms = sum(undone_ms - start for start, end in spans if back_ms <= start < undone_ms <= end)
+    unexplained_spans = [(start, end) for start, end in spans if start >= back_ms]
+    stages = []
+    next_ms = back_ms
+    remaining_ms = later_ms
+    if SHORTEST_MS <= until_undo_ms <= remaining_ms:
+        unexplained_spans = [(start, end) for start, end in unexplained_spans if not start < undone_ms <= end]
+        words = "in a later interruption until the fault ended"
+        stages.append(OutageStage(FAULT, next_ms, next_ms + until_undo_ms, words))
+        next_ms += until_undo_ms
+        remaining_ms -= until_undo_ms
+
+        recovered_ms = next(end for _, end in spans if end >= undone_ms)
+        recovery_ms = min(remaining_ms, recovered_ms - undone_ms)
+        if recovery_ms >= 1:
+            stages.append(OutageStage(OTHER, next_ms, next_ms + recovery_ms, _RETURNING))
+            next_ms += recovery_ms
+            remaining_ms -= recovery_ms
+    if remaining_ms >= 1:
+        if unexplained_spans:  # the report searches the logs of this stage, so it begins at the longest interruption
+            next_ms, _ = max(unexplained_spans, key=lambda span: span[1] - span[0])
+        stages.append(OutageStage(OTHER, next_ms, next_ms + remaining_ms, "in later interruptions", unexplained=True))
     return stages
 
 
-def _moments(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[tuple[str, float | None, str]]:
-    """Return each stage with its end and its words, in their order."""
-    course, path = worst.round.course, worst.outage.path
-    is_own = path.startswith(OWN_PATH)
-    led_ms = course.leader_ms if is_own or store_of(path) == course.store else None
-    outlasted = course.undone_ms is not None and course.undone_ms < min(led_ms or math.inf, back_ms)
-    words = f"until the fault ended{' without a failover' if course.leader_was_hit else ''}"
-    held = (FAULT, course.undone_ms if outlasted else None, words)
-    if led_ms is None:
-        return [held]
-    working = class_of(course.component).working
-    follower = f"a {working[-1]}" if len(working) == 2 else "another server"
-    led = "until the old leader led again" if course.restarted else f"until {follower} led"
+def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Milestone]:
+    """Return the milestones on the way to `back_ms`, when writes succeeded again, in their order."""
+    course = worst.round.course
+    is_application = worst.outage.path.startswith(OWN_PATH)
+    # The failover concerns only the clients of that store, and the user's applications, which may use any store.
+    depends_on_failover = is_application or store_of(worst.outage.path) == course.store
+    leader_ms = course.leader_ms if depends_on_failover else None
+
+    undo_came_first = course.undone_ms is not None and course.undone_ms < min(leader_ms or math.inf, back_ms)
+    fault_words = f"until the fault ended{' without a failover' if course.leader_was_hit else ''}"
+    fault_ended = _Milestone(FAULT, course.undone_ms if undo_came_first else None, fault_words)
+    if leader_ms is None:
+        return [fault_ended]
+
     proxy = next((wait.proxy for wait in _waits(course, PROXY) if wait.proxy), "")
-    clients = "the application" if is_own else "the clients' pools"
+    proxy_words = f"until {proxy} followed" if proxy else "until new connections reached it"
+    clients = "the application" if is_application else "the clients' pools"
     return [
-        held,
-        (LEADER, led_ms, f"until {follower} had taken over" if course.planned else led),
-        (WRITES, course.accepted_ms, "until it acknowledged a write"),
-        (PROXY, course.followed_ms, f"until {proxy} followed" if proxy else "until new connections reached it"),
-        (CLIENTS, None if course.followed_ms is None else back_ms, f"until {clients} followed"),
+        fault_ended,
+        _Milestone(LEADER, leader_ms, _leader_words(course)),
+        _Milestone(WRITES, course.accepted_ms, "until it acknowledged a write"),
+        _Milestone(PROXY, course.followed_ms, proxy_words),
+        _Milestone(CLIENTS, None if course.followed_ms is None else back_ms, f"until {clients} followed"),
     ]
+
+
+def _leader_words(course: Course) -> str:
+    """Word the stage that ends when a server leads."""
+    roles = class_of(course.component).working  # such as primary and standby
+    follower = f"a {roles[-1]}" if len(roles) == 2 else "another server"
+    if course.planned:
+        return f"until {follower} had taken over"
+    return "until the old leader led again" if course.restarted else f"until {follower} led"
 
 
 def _rest(worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_ms: float, end_ms: float) -> OutageStage:
@@ -168,34 +223,43 @@ def _rest(worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_m
 
 
 def _waits(course: Course, stage: str) -> list[Wait]:
+    """Return the waits that the servers' settings impose on a stage after this round's fault."""
     return [wait for wait in course.waits if wait.stage == stage and wait.follows(course.fault, course.traits)]
 
 
-def _outlasting(spent: OutageStage, course: Course) -> Wait | None:
-    """Return the wait that allowed no failover before we gave up on one."""
+def _wait_beyond_fault(stage: OutageStage, course: Course) -> Wait | None:
+    """Return the wait that prevented a failover, because it is longer than we kept the fault in place."""
     waits = _waits(course, LEADER)
-    if spent.stage != FAULT or not (course.leader_was_hit and course.sudden and course.held and waits):
+    we_awaited_failover = course.leader_was_hit and course.sudden and course.held
+    if stage.stage != FAULT or not we_awaited_failover or not waits:
         return None
     return waits[0] if all(wait.least_ms > (course.undone_ms or 0) for wait in waits) else None
 
 
-def _with_cause(spent: OutageStage, course: Course) -> OutageStage:
-    """Add the wait that accounts for a stage, if any does. A brief stage needs no cause."""
-    possible = (wait for wait in _waits(course, spent.stage) if _applies(wait, spent, course))
-    wait = next((each for each in possible if each.accounts_for(spent.start_ms, spent.end_ms)), None)
-    if wait := wait or _outlasting(spent, course):
-        return replace(spent, cause=wait.says, settings=list(wait.settings), limit=wait.limit, unexplained=False)
-    is_the_freeze = course.traits.freezes and course.restarted and spent.end_ms <= (course.undone_ms or 0)
-    usual_ms = WORK_MS if course.planned and spent.stage == LEADER else BRIEF_MS
-    return replace(spent, unexplained=False) if is_the_freeze or spent.ms < usual_ms else spent
+def _find_cause(stage: OutageStage, course: Course) -> OutageStage:
+    """Return the stage with the wait that accounts for it, if any does."""
+    possible = (wait for wait in _waits(course, stage.stage) if _can_have_occurred(wait, stage, course))
+    fitting = next((wait for wait in possible if wait.accounts_for(stage.start_ms, stage.end_ms)), None)
+    if wait := fitting or _wait_beyond_fault(stage, course):
+        return replace(stage, cause=wait.says, settings=list(wait.settings), limit=wait.limit, unexplained=False)
+
+    # Two kinds of stage need no cause: the time in which we had frozen the leader, and a brief one.
+    leader_was_frozen = course.traits.freezes and course.restarted and stage.end_ms <= (course.undone_ms or 0)
+    is_switchover = course.planned and stage.stage == LEADER
+    is_brief = stage.ms < (WORK_MS if is_switchover else BRIEF_MS)
+    return replace(stage, unexplained=False) if leader_was_frozen or is_brief else stage
 
 
-def _applies(wait: Wait, spent: OutageStage, course: Course) -> bool:
-    """Return whether this round can have waited for it at all."""
-    if course.restarted or (course.undone_ms or math.inf) < spent.end_ms:  # our own undo may have ended it
+def _can_have_occurred(wait: Wait, stage: OutageStage, course: Course) -> bool:
+    """Return whether the servers can have gone through this wait in this stage, whatever its length."""
+    undone_meanwhile = (course.undone_ms or math.inf) < stage.end_ms
+    if course.restarted or undone_meanwhile:  # the old leader's return or our undo may have ended the stage
         return False
-    if wait.stage == LEADER or wait.from_fault:  # it waits for a leader that has gone silent
-        if course.planned or not course.leader_was_hit or (wait.only_if_sudden and not course.sudden):
-            return False
-        return wait.stage == LEADER or spent.ms >= BRIEF_MS
-    return True
+    detects_lost_leader = wait.stage == LEADER or wait.from_fault
+    if not detects_lost_leader:
+        return True
+    if course.planned or not course.leader_was_hit:
+        return False
+    if wait.only_if_sudden and not course.sudden:
+        return False
+    return wait.stage == LEADER or stage.ms >= BRIEF_MS

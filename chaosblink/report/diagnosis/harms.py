@@ -1,6 +1,10 @@
 """Words the headline of a diagnosis, such as `writes were down for 16 s (limit 6 s)`.
 
-A promise's own sentence says what should have happened. This says what happened instead, by the promise's checker.
+A promise is an assertion about an experiment, and says what should have happened. The "harm" says what happened
+instead. The tables below have a template for each checker, the function that tests a promise, and `harm` fills it in.
+
+A path is one measuring client; those that begin with OWN_PATH call the user's own applications. Victims are the
+servers that the fault hit.
 """
 
 from __future__ import annotations
@@ -44,44 +48,72 @@ def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return the harm as a clause, with the figure that broke the limit."""
     limit = seconds(broken.bound)
     took = f"{seconds(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
-    late = [fact for fact in broken.facts if not fact.is_about(What.UNUSED_LIBRARY)]
-    libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.clients))
-    worst_facts = [fact for fact in broken.facts if fact.ms == broken.worst]
-    is_unsteady = worst_facts and all(fact.is_about(What.UNSTEADY) for fact in worst_facts)
-    down = f"did not recover for good within {limit}" if is_unsteady else f"were down for {took}"
-    return (DATA | SERVICE | LEADERS | SERVERS)[broken.checker].format(
+    if not broken.has_every_figure:  # a round has no time if its outage never ended
+        down = f"did not recover (limit {limit})"
+    elif _only_relapsed(broken):
+        down = f"did not recover for good within {limit}"
+    else:
+        down = f"were down for {took}"
+    libraries = _late_libraries(broken)
+    template = (DATA | SERVICE | LEADERS | SERVERS)[broken.checker]
+    return template.format(
         loss=_loss(broken, rounds) if broken.checker in DATA else "",
-        victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
+        victims=names(sorted({name for figures in rounds for name in victims_of(figures.recorded)})),
         clients=_clients(broken, rounds),
         libraries=f" ({names(libraries)})" if libraries else "",
-        down=down if broken.has_every_figure else f"did not recover (limit {limit})",
+        down=down,
         back=f"was missing for {took}" if broken.exceeds_bound else f"was not back in service within {limit}",
     )
 
 
+def _only_relapsed(broken: Verdict) -> bool:
+    """Return whether the worst time comes from a service that returned, but did not stay steady."""
+    worst_facts = [fact for fact in broken.facts if fact.ms == broken.worst]
+    return bool(worst_facts) and all(fact.is_about(What.UNSTEADY) for fact in worst_facts)
+
+
+def _late_libraries(broken: Verdict) -> list[str]:
+    """Return the client libraries that broke the promise, except those that the user's applications do not use."""
+    facts = [fact for fact in broken.facts if not fact.is_about(What.UNUSED_LIBRARY)]
+    return list(dict.fromkeys(kind_of(client) for fact in facts for client in fact.clients))
+
+
 def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
-    if own := [store_of(path).removeprefix(OWN_PATH) for path in broken.terms.paths if path.startswith(OWN_PATH)]:
-        return f"requests to {names(own)}"
-    if LOGIN not in broken.terms.paths:
-        return "reads" if all(path.endswith("/read") for path in broken.terms.paths) else "writes"
-    return "logins" if len(broken.terms.paths) == 1 or downtimes([broken], rounds)[0].in_time else "writes or logins"
+    """Return what was down, such as `writes` or `requests to shop`."""
+    paths = broken.terms.paths
+    if applications := [store_of(path).removeprefix(OWN_PATH) for path in paths if path.startswith(OWN_PATH)]:
+        return f"requests to {names(applications)}"
+    if LOGIN not in paths:
+        return "reads" if all(path.endswith("/read") for path in paths) else "writes"
+    if len(paths) == 1:
+        return "logins"
+    writes_were_in_time = downtimes([broken], rounds)[0].in_time
+    return "logins" if writes_were_in_time else "writes or logins"
 
 
 def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
-    chosen = broken.terms.stores or "all"
-    stores = total([each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)])
-    where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
-    terms = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
+    """Say how the stored data differs from what was acknowledged, summed over all rounds."""
+    promised_stores = broken.terms.stores or "all"
+    sums = total(
+        [
+            each
+            for figures in rounds
+            for each in figures.stores
+            if each.store in figures.recorded.stores(promised_stores)
+        ]
+    )
+    where = f" by {promised_stores.removeprefix(OWN_PATH)}" if promised_stores.startswith(OWN_PATH) else ""
+    allowance = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
-        (stores.lost, "acknowledged write", f"lost{where}{terms}"),
-        (stores.phantom, "write", "stored although refused or never sent"),
-        (stores.duplicate, "write", "stored twice"),
+        (sums.lost, "acknowledged write", f"lost{where}{allowance}"),
+        (sums.phantom, "write", "stored although refused or never sent"),
+        (sums.duplicate, "write", "stored twice"),
     ]
     clauses = [
         f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count
     ]
-    return ", and ".join(clauses) or (
-        "existing data has vanished"
-        if broken.facts_about(What.VANISHED)
-        else "a server's data differs from what was acknowledged"
-    )
+    if clauses:
+        return ", and ".join(clauses)
+    if broken.facts_about(What.VANISHED):
+        return "existing data has vanished"
+    return "a server's data differs from what was acknowledged"

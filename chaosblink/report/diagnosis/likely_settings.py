@@ -1,4 +1,9 @@
-"""Chooses the evidence for a broken promise, and names a setting as its cause only where that evidence supports it."""
+"""Chooses the evidence for a broken promise, and names a setting as its cause only where that evidence supports it.
+
+A promise is an assertion about an experiment, and its verdict holds the checker's facts about each round (one injection
+of the fault). A component is a product under test. Each has an `Advice`, which gets a `Failure` and the servers' live
+settings, and answers with sentences for the report.
+"""
 
 from __future__ import annotations
 
@@ -17,60 +22,68 @@ from chaosblink.report.wording import class_of
 def evidence_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
     """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
     not_kept = [verdict for verdict in verdicts if verdict.verdict in NOT_KEPT]
-    worst = worst_word(*(verdict.verdict for verdict in not_kept))
-    named = [
-        one
-        for verdict in not_kept
-        if verdict.verdict == worst
-        for one in deciding_rounds(verdict, rounds)
-        if one.evidence.sentences
-    ]
-    one = max(named, key=lambda one: (bool(one.evidence.losses), one.worst_ms()), default=None)
-    return f"Round {one.recorded.number}: {' '.join(one.evidence.sentences)}" if one else ""
+    worst_result = worst_word(*(verdict.verdict for verdict in not_kept))
+    candidates: list[RoundFigures] = []
+    for verdict in not_kept:
+        if verdict.verdict == worst_result:
+            candidates += [figures for figures in deciding_rounds(verdict, rounds) if figures.evidence.sentences]
+    if not candidates:
+        return ""
+    # Lost writes outweigh the longest outage.
+    worst = max(candidates, key=lambda figures: (bool(figures.evidence.losses), figures.worst_ms()))
+    return f"Round {worst.recorded.number}: {' '.join(worst.evidence.sentences)}"
 
 
 def advice_for(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
-    """Return a sentence for each setting that explains a failure; `settings` is that key of run.json."""
+    """Return a sentence for each setting that explains a failure. `settings` is from run.json, by component."""
     advice: list[str] = []
-    for verdict in (each for each in verdicts if each.verdict == FAIL):
-        for one in deciding_rounds(verdict, rounds):
-            failure = replace(
-                _failure(verdict),
-                why="; ".join([verdict.why, *_quoted(verdict), *one.evidence.obstacles]),
-                restarted=one.course.restarted if one.course.leader and one.course.leader_was_hit else None,
-            )
-            components = one.evidence.components
-            if failure.lost_writes:
-                stores = one.recorded.stores(verdict.terms.stores or "all")
-                components = [
-                    component for loss in one.evidence.losses if loss.store in stores for component in loss.unreplicated
-                ]
-                if emptied := [store.partition("-")[0] for store in vanished(one.recorded) if store in stores]:
-                    components, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
-            quotes = [*_all_quotes(verdict), *one.evidence.obstacles]
-            advice += [
-                sentence
-                for component in sorted(components)
-                for sentence in _of_product(settings, component, failure, quotes)
-            ]
+    for verdict in verdicts:
+        if verdict.verdict == FAIL:
+            for figures in deciding_rounds(verdict, rounds):
+                advice += _advice_for_round(settings, verdict, figures)
     return list(dict.fromkeys(advice))
+
+
+def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) -> Iterator[str]:
+    """Ask the components that may have caused this round's failure for their advice."""
+    failure = _failure(verdict, figures)
+    suspects = figures.evidence.components
+    if failure.lost_writes:
+        stores = figures.recorded.stores(verdict.terms.stores or "all")
+        losses = [loss for loss in figures.evidence.losses if loss.store in stores]
+        suspects = [component for loss in losses for component in loss.unreplicated]
+        # Replication lag cannot lose old data. If that has vanished too, a server must have restarted empty.
+        if emptied := [store for store in vanished(figures.recorded) if store in stores]:
+            suspects = [store.partition("-")[0] for store in emptied]  # a store's name begins with its component
+            failure = replace(failure, restarted=True)
+    quotes = [*_all_quotes(verdict), *figures.evidence.obstacles]
+    for component in sorted(suspects):
+        yield from _ask_product(settings, component, failure, quotes)
 
 
 def deciding_rounds(verdict: Verdict, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
     """Return the rounds that decided a verdict, or else all."""
     numbers = {fact.round for fact in verdict.facts}
-    return [one for one in rounds if one.recorded.number in numbers] or rounds
+    return [figures for figures in rounds if figures.recorded.number in numbers] or rounds
 
 
-def _failure(verdict: Verdict) -> Failure:
-    usual = None if all(fact.is_about(What.NOTE) for fact in verdict.facts) else 0
-    lost = max((fact.count or 0 for fact in verdict.facts_about(What.LOST)), default=usual)
+def _failure(verdict: Verdict, figures: RoundFigures) -> Failure:
+    """Describe a broken promise in the form that a product's `Advice` takes."""
+    only_prose = all(fact.is_about(What.NOTE) for fact in verdict.facts)  # then the count of lost writes is unknown
+    lost = max((fact.count or 0 for fact in verdict.facts_about(What.LOST)), default=None if only_prose else 0)
+    lost_and_regained_leader = figures.course.leader and figures.course.leader_was_hit
     return Failure(
-        verdict.promise, verdict.why, verdict.measured.to_json(), verdict.bound, verdict.experiment, lost=lost
+        promise=verdict.promise,
+        why="; ".join([verdict.why, *_server_errors(verdict), *figures.evidence.obstacles]),
+        measured=verdict.measured.to_json(),
+        bound=verdict.bound,
+        experiment=verdict.experiment,
+        restarted=figures.course.restarted if lost_and_regained_leader else None,
+        lost=lost,
     )
 
 
-def _quoted(verdict: Verdict) -> list[str]:
+def _server_errors(verdict: Verdict) -> list[str]:
     """Return what the servers said, in which a product looks for its own errors."""
     answers = [error.said or error.reason for fact in verdict.facts for error in fact.errors]
     return answers + [fact.detail for fact in verdict.facts_about(What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
@@ -78,10 +91,11 @@ def _quoted(verdict: Verdict) -> list[str]:
 
 def _all_quotes(verdict: Verdict) -> list[str]:
     """Return every field that may quote a server. Earlier releases stored only the sentence."""
-    return [*_quoted(verdict), *(fact.detail for fact in verdict.facts)] or [verdict.why]
+    return [*_server_errors(verdict), *(fact.detail for fact in verdict.facts)] or [verdict.why]
 
 
-def _of_product(settings: Any, component: str, failure: Failure, quotes: Sequence[str]) -> Iterator[str]:
+def _ask_product(settings: Any, component: str, failure: Failure, quotes: Sequence[str]) -> Iterator[str]:
+    """Yield a component's advice, provided that the run could read its settings."""
     if isinstance(settings, dict) and isinstance(settings.get(component), dict):
         advice = class_of(component).advice()
         yield from advice.likely_settings(settings[component], replace(failure, causes=advice.causes_in(quotes)))
