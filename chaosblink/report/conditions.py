@@ -1,18 +1,25 @@
 """Words the conditions of a run for the report: versions, options, machine, load, and the commands that repeat it.
 
-All of it comes from run.json and the rounds' settings, in which any key may be missing.
+All of it comes from run.json (`run.facts`), plan.json (`run.plan`) and the settings of the rounds, in which any key may
+be missing. A round is one injection of a fault, and a combined run consists of shards that ran separately.
+
+The platform is the system under test. A stand-in is a substitute that ran in place of one of its real products. A store
+is one replicated database, and a path is one measuring client. A promise is an assertion about an experiment; it is
+"not timed" if the test machine was too slow to judge its time limit.
 """
 
 from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from datetime import datetime
 from typing import Any
 
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import WORDS, RunFacts
@@ -35,6 +42,11 @@ _IF_RECORDED = {
     "chart": "Chart",
     "images": "Images that ran",
 }
+"""Likewise, for the tables that are left out if run.json lacks their key."""
+_VERSION = re.compile(r"(?P<product>\D+ )?v?\d\S*")
+"""The start of a server's version, such as `15.18` or `v1.30.2`. A server may put its product's name first."""
+_SHARE_STEP = 5
+"""The load's share of the capacity is rounded to this many percent."""
 
 
 def stand_ins(run: Run) -> Pairs:
@@ -43,14 +55,16 @@ def stand_ins(run: Run) -> Pairs:
 
 
 def words(run: Run) -> dict[str, Any]:
-    """Return the words that the platform has given the report, with general ones where it has none."""
+    """Return the phrases by which the report refers to the platform. Its plug-in may replace the general ones."""
     general = {"platform": str(run.facts.get("platform") or "the platform"), "load": "clients used the platform"}
-    return general | run.facts[WORDS] if isinstance(run.facts.get(WORDS), dict) else general
+    from_plugin = run.facts.get(WORDS)
+    return general | from_plugin if isinstance(from_plugin, dict) else general
 
 
 def tested(facts: RunFacts) -> str:
-    """Return the platform's words on what a verdict is about; empty if it has none."""
-    return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
+    """Return the plug-in's phrase for what was tested; empty if it has none."""
+    from_plugin = facts.get(WORDS)
+    return str(from_plugin.get("tested") or "") if isinstance(from_plugin, dict) else ""
 
 
 def deployed(run: Run) -> dict[str, str]:
@@ -59,15 +73,21 @@ def deployed(run: Run) -> dict[str, str]:
 
 
 def versions(run: Run) -> list[str]:
-    """Return the name and version of each store that told them, as in `PostgreSQL 15.18`, and those of a cluster."""
-    rounds = (one for experiment in run.experiments for one in experiment.rounds)
-    named, stores = [], {store.partition("-")[0] for one in rounds for store in one.stores("all")}
+    """Return the versions of the stores and of Kubernetes, each with its product's name, as in `PostgreSQL 15.18`."""
+    # A store's name begins with its component.
+    stores = {store.partition("-")[0] for recorded in _rounds(run) for store in recorded.stores("all")}
+    named = []
     for component, version in deployed(run).items():
-        number = re.match(r"(\D+ )?v?\d\S*", version)  # a server may put its product's name first
-        if number and component in (*stores, "kubernetes"):
+        match = _VERSION.match(version)
+        if match and component in (*stores, "kubernetes"):
             title = class_of(component).title or component.capitalize()
-            named.append(number[0] if number[1] else f"{title} {number[0]}")
+            named.append(match[0] if match["product"] else f"{title} {match[0]}")
     return named
+
+
+def _rounds(run: Run) -> Iterator[Round]:
+    for experiment in run.experiments:
+        yield from experiment.rounds
 
 
 def commit(run: Run) -> str:
@@ -96,7 +116,7 @@ def _sentences(value: Any) -> list[str]:
 
 def logins_through(run: Run) -> str:
     """Return the way in which the rounds logged in; empty if they did not record it."""
-    ways = {one.settings.get("logins") for experiment in run.experiments for one in experiment.rounds}
+    ways = {recorded.settings.get("logins") for recorded in _rounds(run)}
     return " and ".join(sorted(way for way in ways if way and isinstance(way, str)))
 
 
@@ -109,30 +129,44 @@ def advice(run: Run, verdicts: list[Verdict]) -> str:
     """Return what to do about the promises that were not timed."""
     if run.plan.get("stopped"):
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
-    again = list(dict.fromkeys(each.experiment for each in verdicts if each.verdict == "not timed"))
+    not_timed = [verdict for verdict in verdicts if verdict.verdict == "not timed"]
+    again = list(dict.fromkeys(verdict.experiment for verdict in not_timed))
     step = f"To time the rest, run {names(again)} again with more CPU to spare, or with a lower load"
     step += "; a slow or full machine can hide a real delay."
-    late = {each.promise for each in verdicts if each.verdict == "not timed"}
+    late = {verdict.promise for verdict in not_timed}
     if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
         return f"{step} A server may also rejoin late because it has a lot of data to load."
     return step
 
 
 def load(run: Run) -> dict[str, str]:
-    """Return what decides the load by name, without the measurements from which it was chosen."""
+    """Return the parameters of the load by name, in a form by which two runs can be compared.
+
+    If the shards differ, their values are joined by `or`.
+    """
     values_by_name: dict[str, set[str]] = {}
-    for each in recorded_rates(run):
-        paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (each.get("paths") or {}).items()}
-        pace = f"lowered to {each.get('pace')}" if each.get("changes") else each.get("pace")
-        users = each.get("users")
-        if offered := each.get("offered"):
-            capacity = each.get("capacity")  # it differs in every run, so runs at the same share are alike
-            share = f"about {round(20 * offered / capacity) * 5} % of the capacity" if capacity else ""
-            users = f"arriving with {share or f'{offered:g} requests a second'}"
-            paths = {name: rate for name, rate in paths.items() if not (share and name.startswith(OWN_PATH))}
-        for name, value in (paths | {"Locust users": users, "pace": pace}).items():
+    for shard_rates in recorded_rates(run):
+        for name, value in _load_parameters(shard_rates).items():
             values_by_name.setdefault(name, set()).add(str(value))
     return {name: " or ".join(sorted(values)) for name, values in values_by_name.items()}
+
+
+def _load_parameters(recorded: dict[str, Any]) -> dict[str, Any]:
+    """Return each path's interval, Locust's load and the probers' pace, from one `rates` of run.json."""
+    paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (recorded.get("paths") or {}).items()}
+    pace = f"lowered to {recorded.get('pace')}" if recorded.get("changes") else recorded.get("pace")
+    offered = recorded.get("offered")
+    capacity = recorded.get("capacity")
+    if offered and capacity:
+        # The measured capacity differs in every run, and so do the rates that follow from it. Only the share is stable.
+        percent = round(100 // _SHARE_STEP * offered / capacity) * _SHARE_STEP
+        users: Any = f"arriving with about {percent} % of the capacity"
+        paths = {name: interval for name, interval in paths.items() if not name.startswith(OWN_PATH)}
+    elif offered:
+        users = f"arriving with {offered:g} requests a second"
+    else:
+        users = recorded.get("users")
+    return paths | {"Locust users": users, "pace": pace}
 
 
 def recorded_rates(run: Run) -> list[dict[str, Any]]:
@@ -142,39 +176,32 @@ def recorded_rates(run: Run) -> list[dict[str, Any]]:
 
 def tables(run: Run) -> dict[str, Pairs]:
     """Return everything that run.json holds about the conditions, by the title of its table."""
-    rest = {
-        name: value
-        for name, value in run.facts.items()
-        if name not in (*_TITLES, "stand_ins", "warnings", WORDS, *_IF_RECORDED)
-    }
-    judges = ("promises", promises.judged_by(run.folder, run.target))
-    logins = [("logins through", way)] if (way := logins_through(run)) else []
-    read = {title: pairs(run.facts.get(name)) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
-    sentences = words(run).get("stand_ins") or {}
-    replaced = [(real, str(sentences.get(real, stand_in))) for real, stand_in in stand_ins(run)]
-    return (
-        {"The run": [*pairs(rest), *logins, judges]}
-        | ({"Stand-ins": replaced} if replaced else {})
-        | read
-        | {title: pairs(run.facts.get(name)) for name, title in _TITLES.items()}
-    )
+    shown_elsewhere = (*_TITLES, *_IF_RECORDED, "stand_ins", "warnings", WORDS)
+    general = pairs({name: value for name, value in run.facts.items() if name not in shown_elsewhere})
+    if way := logins_through(run):
+        general.append(("logins through", way))
+    general.append(("promises", promises.judged_by(run.folder, run.target)))
+    by_title = {"The run": general}
+
+    descriptions = words(run).get("stand_ins") or {}
+    if replaced := [(real, str(descriptions.get(real, stand_in))) for real, stand_in in stand_ins(run)]:
+        by_title["Stand-ins"] = replaced
+    by_title |= {title: pairs(run.facts.get(key)) for key, title in _IF_RECORDED.items() if run.facts.get(key)}
+    by_title |= {title: pairs(run.facts.get(key)) for key, title in _TITLES.items()}
+    return by_title
 
 
 def bounds(run: Run) -> list[list[Any]]:
-    """Return the longest outages that the live settings allow, each value once, with its formula and inputs."""
-    every = [one.settings.get("bounds") for experiment in run.experiments for one in experiment.rounds]
-    by_component = [
-        pair for each in every if isinstance(each, dict) for pair in each.items() if isinstance(pair[1], dict)
-    ]
-    rows = {
-        (component, str(bound)): [
-            component,
-            bound.get("ms"),
-            text(bound.get("formula")),
-            ", ".join(f"{name} = {value}" for name, value in pairs(bound.get("inputs"))) or _NOT_RECORDED,
-        ]
-        for component, bound in by_component
-    }
+    """Return the longest outages that the servers' settings allow, as rows of component, ms, formula and inputs."""
+    rows = {}  # keyed by content, so that a bound that many rounds have recorded appears once
+    for recorded in _rounds(run):
+        by_component = recorded.settings.get("bounds")
+        if not isinstance(by_component, dict):
+            continue
+        for component, bound in by_component.items():
+            if isinstance(bound, dict):
+                inputs = ", ".join(f"{name} = {value}" for name, value in pairs(bound.get("inputs"))) or _NOT_RECORDED
+                rows[component, str(bound)] = [component, bound.get("ms"), text(bound.get("formula")), inputs]
     return list(rows.values())
 
 
@@ -194,15 +221,18 @@ def moment(wall: Any) -> str:
 
 def duration(run: Run) -> str:
     """Return the run's own duration, or else the time from its start to its last recorded moment."""
-    total_s, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
-    events = [event.at for experiment in run.experiments for one in experiment.rounds for event in one.events]
+    total_s = run.facts.get("duration_s")
+    began = run.facts.get("monotonic_ns")
+    events = [event.at for recorded in _rounds(run) for event in recorded.events]
     if not isinstance(total_s, int | float):
         if not events:
             return _NOT_RECORDED
         total_s = (max(events) - (began if isinstance(began, int) else min(events))) / 1e9
     minutes, seconds = divmod(round(total_s), 60)
     hours, minutes = divmod(minutes, 60)
-    return f"{hours} h {minutes} min" if hours else f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
+    if hours:
+        return f"{hours} h {minutes} min"
+    return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
 
 
 def pairs(value: Any, prefix: str = "") -> Pairs:

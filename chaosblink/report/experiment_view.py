@@ -1,4 +1,8 @@
-"""Fills the page's section about one experiment: what was done, its rounds, and its longest outage in full."""
+"""Fills the report's section about one experiment: what was done, its rounds, and its longest outage in full.
+
+A round is one injection of the fault, and victims are the servers that it hit. A maintenance is the user's own command
+in place of a fault. A verdict is the result of one promise (an assertion) or test, and a path is one measuring client.
+"""
 
 from __future__ import annotations
 
@@ -22,56 +26,58 @@ from chaosblink.system import plugins
 
 def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> View:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
-    rounds, own = experiment.rounds, [each for each in verdicts if each.experiment == experiment.name]
-    outages = service_outages(impact_of(by_experiment(own).get(experiment.name, []), rounds), rounds)
-    worst = max(outages, key=lambda each: (each.outage.down_at_end, each.outage.ms), default=None)
-    longest = worst.round if worst else max(rounds, key=RoundFigures.worst_ms, default=None)
+    rounds = experiment.rounds
+    own_verdicts = [each for each in verdicts if each.experiment == experiment.name]
+    impact = impact_of(by_experiment(own_verdicts).get(experiment.name, []), rounds)
+    outages = service_outages(impact, rounds)
+    worst_outage = max(outages, key=lambda each: (each.outage.down_at_end, each.outage.ms), default=None)
+    worst_round = worst_outage.round if worst_outage else max(rounds, key=RoundFigures.worst_ms, default=None)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
-        "counts": counts([each for each in own if each.component != TESTS]),
-        "done": _done(experiment),
-        "maintenance": longest and longest.maintenance,
-        "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
+        "counts": counts([each for each in own_verdicts if each.component != TESTS]),
+        "done": _what_was_done(experiment),
+        "maintenance": worst_round and worst_round.maintenance,
+        "problems": [f"{figures.name}: {problem}" for figures in rounds for problem in _problems(figures)],
         "graph": chart_rounds.outages(outages),
         "stages": tables.by_stage(rounds),
         "rounds": tables.by_round(rounds, outages),
         "machine": tables.by_machine(rounds),
         "folder": f"{experiment.name}/",
-        "service": served.rows((one.name, served.over_rounds([one.served])) for one in rounds),
+        "service": served.rows((figures.name, served.over_rounds([figures.served])) for figures in rounds),
         "stores": tables.by_store(rounds),
-        "longest": _in_full(longest) if longest and longest.paths else None,
+        "longest": _in_full(worst_round) if worst_round and worst_round.paths else None,
         "paths": tables.by_path(rounds),
     }
 
 
-def _done(experiment: ExperimentFigures) -> str:
+def _what_was_done(experiment: ExperimentFigures) -> str:
     """Return the experiment's own description and its victims."""
-    if any(one.maintenance for one in experiment.rounds):
+    if any(figures.maintenance for figures in experiment.rounds):
         return experiment.description
-    victims = [", ".join(hit) for one in experiment.rounds if (hit := victims_of(one.recorded))]
+    victims = [", ".join(hit) for figures in experiment.rounds if (hit := victims_of(figures.recorded))]
     done = f"It hit {', then '.join(victims)}." if victims else "It hit nothing."
     return f"{experiment.description} {done}"
 
 
-def _problems(one: RoundFigures) -> Iterator[str]:
+def _problems(figures: RoundFigures) -> Iterator[str]:
     """Yield what is missing from a round, or does not count."""
-    if one.missing:
-        yield f"{', '.join(one.missing)}."
-    if one.false_starts:
-        yield f"started again: {'; '.join(one.false_starts)}."
-    if why := one.recorded.settings.get("ended_early") or _why_stopped(one.journal):
+    if figures.missing:
+        yield f"{', '.join(figures.missing)}."
+    if figures.false_starts:
+        yield f"started again: {'; '.join(figures.false_starts)}."
+    if why := figures.recorded.settings.get("ended_early") or _why_stopped(figures.journal):
         yield f"ended early: {why}."
-    if trouble := one.recorded.settings.get("own_trouble"):
+    if trouble := figures.recorded.settings.get("own_trouble"):  # our own tools failed
         yield f"{trouble['why']}. This attempt counts only if it still proves a failure."
-    elif one.disturbed:
-        yield f"{one.disturbed}. Its results count, unless our clients could have missed a failure."
-    if one.recorded.settings.get("retimes"):
+    elif figures.disturbed:
+        yield f"{figures.disturbed}. Its results count, unless our clients could have missed a failure."
+    if figures.recorded.settings.get("retimes"):  # this round repeats one whose times did not count
         yield "the machine was too slow to time the earlier attempt."
-    if one.residue:
-        yield f"left behind by the fault: {'; '.join(one.residue)}."
-    yield from (f"{two_leaders}." for two_leaders in one.overlaps)
-    if one.recorded.events and one.recorded.t0 is None:
+    if figures.residue:
+        yield f"left behind by the fault: {'; '.join(figures.residue)}."
+    yield from (f"{two_leaders}." for two_leaders in figures.overlaps)
+    if figures.recorded.events and figures.recorded.t0 is None:
         yield "the timeline does not say when the fault hit, so nothing is timed."
 
 
@@ -92,13 +98,13 @@ def _last_line(exception: Any) -> str:
     return str(next((line for line in reversed(lines) if str(line).strip()), "")).strip()
 
 
-def _in_full(one: RoundFigures) -> View:
+def _in_full(figures: RoundFigures) -> View:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
-    recorded = since_first_success(load(one.recorded.folder))
-    values = {"round": one.name, "errors": one.errors, "redundant": one.redundant_ms is not None}
-    if (window := chart_round.window(recorded, one.redundant_ms)) is None:
+    recorded = since_first_success(load(figures.recorded.folder))
+    values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
+    if (window := chart_round.window(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}
-    in_focus = [path.path for path in one.paths if path.focus or path.path == LOGIN]
+    in_focus = [path.path for path in figures.paths if path.focus or path.path == LOGIN]
     graphs = [
         chart_round.lanes(recorded, window, in_focus),
         *(chart_round.latency(recorded, window, path) for path in in_focus),

@@ -1,42 +1,62 @@
-"""Draws the load that a round offered, and what became of it."""
+"""Draws the load that a round offered, and what became of it: a graph of requests a second for the report.
+
+A round is one injection of a fault, at `t0`. The load comes from Locust, and from the clients of the user's own
+applications, whose paths begin with OWN_PATH. "Offered" requests are those that were planned. If Locust simulates
+arriving people (`recorded.arrivals`), each arrival records the planned rate, and the requests sent may differ from it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from statistics import fmean
 
-from chaosblink.history import LOCUST, OWN_PATH
+from chaosblink.history import LOCUST, OWN_PATH, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.graphs.canvas import Figure, Look, chart
 from chaosblink.report.graphs.chart_round import Window, binned, lines
 
 BIN_S = 2
+"""The seconds over which requests are counted for one point."""
 _LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}
 
 
 def requests(recorded: Round, view: Window) -> Figure | None:
     """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
-    clients = [each for path, each in recorded.clients.items() if path == LOCUST or path.startswith(OWN_PATH)]
-    every = [op for each in clients for op in each.operations]
-    if not every:
+    clients = [client for path, client in recorded.clients.items() if path == LOCUST or path.startswith(OWN_PATH)]
+    operations = [op for client in clients for op in client.operations]
+    if not operations:
         return None
-
-    def per_second(moments: Iterable[int]) -> dict[float, float]:
-        return {at: len(in_bin) / BIN_S for at, in_bin in binned(((at, 1) for at in moments), view.t0, BIN_S * 1000)}
-
-    good = [op.end for op in every if op.outcome == "ok"]
-    offered = per_second(op.due for op in every if op.path != LOCUST or not recorded.arrivals)
-    curves = {"offered": offered, "served": per_second(good)}
-    moments = [(index + 0.5) * BIN_S for index in range(int(view.start / BIN_S), int(view.end / BIN_S))]
+    bin_middles = [(index + 0.5) * BIN_S for index in range(int(view.start / BIN_S), int(view.end / BIN_S))]
+    served_at = [op.end for op in operations if op.outcome == "ok"]
+    curves = {
+        "offered": _offered(recorded, operations, bin_middles, view.t0),
+        "served": _per_second(served_at, view.t0),
+    }
     note = "Requests a second. A request is served if it succeeds within its limit."
     if recorded.arrivals:
-        rate = recorded.arrivals[0].rate
-        rates = dict(binned(((each.due, each.rate) for each in recorded.arrivals), view.t0, BIN_S * 1000))
-        for at in moments:
-            rate = fmean(rates.get(at, [rate]))
-            offered[at] = offered.get(at, 0) + rate
-        curves["sent"] = per_second(op.start for op in every)
+        curves["sent"] = _per_second((op.start for op in operations), view.t0)
         note += " A login that fails sends fewer requests than were offered, and its retries send more."
-    rows = [{"at": at, "name": name, "rate": curve.get(at, 0)} for name, curve in curves.items() for at in moments]
-    looks, summary = {name: _LOOKS[name] for name in curves}, f"{len(good):,} of {len(every):,} requests were served"
+
+    rows = [{"at": at, "name": name, "rate": curve.get(at, 0)} for name, curve in curves.items() for at in bin_middles]
+    looks = {name: _LOOKS[name] for name in curves}
+    summary = f"{len(served_at):,} of {len(operations):,} requests were served"
     return chart("Offered and served requests", summary, lambda canvas: lines(canvas, view, rows, "rate", looks), note)
+
+
+def _offered(recorded: Round, operations: list[Operation], bin_middles: list[float], t0: int) -> dict[float, float]:
+    """Return the planned requests a second, by the middle of each bin."""
+    if not recorded.arrivals:
+        return _per_second((op.due for op in operations), t0)
+    offered = _per_second((op.due for op in operations if op.path != LOCUST), t0)
+    rates_by_bin = dict(binned(((arrival.due, arrival.rate) for arrival in recorded.arrivals), t0, BIN_S * 1000))
+    rate = recorded.arrivals[0].rate
+    for at in bin_middles:
+        rate = fmean(rates_by_bin.get(at, [rate]))  # a bin without an arrival keeps the previous rate
+        offered[at] = offered.get(at, 0) + rate
+    return offered
+
+
+def _per_second(moments: Iterable[int], t0: int) -> dict[float, float]:
+    """Return how many of these moments (ns) fall into a second, by the middle of each bin."""
+    bins = binned(((moment, 1) for moment in moments), t0, BIN_S * 1000)
+    return {middle: len(in_bin) / BIN_S for middle, in_bin in bins}

@@ -1,4 +1,8 @@
-"""The tables of how logins were served before, during and after a fault."""
+"""Builds the report's tables of how logins were served before, during and after a fault.
+
+A round is one injection of the fault. For each round, `Served.users` has a `Phase` (counts and latencies) for each
+client and each of the three PHASES. A cell shows one figure in all three, as in `20 -> 3 -> 20`.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ COLUMNS = {
     "p99_ms": ("99th percentile", "ms"),
     "bad": ("Failures", "including timeouts"),
 }
+"""The heading and the unit of each column, by its field of `Phase`."""
 _OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
     "operations": sum,
     "bad": sum,
@@ -29,6 +34,7 @@ _OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
     "median_ms": median,
     "p99_ms": max,
 }
+"""How the rounds' values of each field of `Phase` become one."""
 
 Service = dict[str, dict[str, dict[str, float | None]]]
 """By client and phase, the figures of a `Phase`."""
@@ -36,17 +42,20 @@ Service = dict[str, dict[str, dict[str, float | None]]]
 
 def over_rounds(rounds: Sequence[Served]) -> Service:
     """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
-    by_client = {path: [one.users[path] for one in rounds if path in one.users] for path in USERS}
-    return {
-        path: {phase: _joined([one[phase] for one in each]) for phase in PHASES}
-        for path, each in by_client.items()
-        if each
-    }
+    service: Service = {}
+    for client in USERS:
+        if by_round := [served.users[client] for served in rounds if client in served.users]:
+            service[client] = {phase: _combine([phases[phase] for phases in by_round]) for phase in PHASES}
+    return service
 
 
-def _joined(rounds: list[Phase]) -> dict[str, float | None]:
-    known = {name: [value for one in rounds if (value := asdict(one)[name]) is not None] for name in _OVER_ROUNDS}
-    return {name: round(join(known[name]), 1) if known[name] else None for name, join in _OVER_ROUNDS.items()}
+def _combine(rounds: list[Phase]) -> dict[str, float | None]:
+    """Combine one phase of several rounds. A field that no round has measured is None."""
+    combined: dict[str, float | None] = {}
+    for name, combine in _OVER_ROUNDS.items():
+        values = [value for phase in rounds if (value := asdict(phase)[name]) is not None]
+        combined[name] = round(combine(values), 1) if values else None
+    return combined
 
 
 def rows(named: Iterable[tuple[str, Service]]) -> list[list[Any]]:
@@ -59,4 +68,5 @@ def rows(named: Iterable[tuple[str, Service]]) -> list[list[Any]]:
 
 
 def _cell(values: list[float | None]) -> str:
+    """Join the phases with arrows, between no-break spaces. Values below 100 keep their decimals."""
     return "\u00a0\u2192\u00a0".join(amount(each) if each is None or each >= 100 else f"{each:g}" for each in values)

@@ -1,6 +1,8 @@
-"""Words the load of a run: what was offered and sent, who got in, and how often the store under fault was probed.
+"""Words the load of a run for the report: what was offered and sent, who got in, and how often we probed the store.
 
-The user's own paths are the clients that a platform file defines for the user's applications.
+A round is one injection of a fault. A path is one measuring client, which sends a request every `interval_ms`. The
+user's own paths, which begin with OWN_PATH, call the user's applications, and OWN_LOAD is the user's locustfile.
+Probers are our own clients of the store (the database) under fault. People are Locust's simulated users.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from chaosblink.report.graphs.canvas import is_number
 
 
 def of_run(rounds: Sequence[Round]) -> str:
-    """Return the load of these rounds, and where each one holds if they differ; empty if none has recorded it."""
+    """Say what the load was. If the rounds differ, name the experiments of each load. Empty if none was recorded."""
     by_load: dict[str, list[Round]] = {}
     for recorded in rounds:
         if load := recorded.settings.get("load"):
@@ -33,10 +35,11 @@ def of_run(rounds: Sequence[Round]) -> str:
 
 def of_people(rounds: Iterable[Counter[str]]) -> str:
     """Say what became of the people who came to log in during these rounds; empty if none came."""
-    counts, sentences = sum(rounds, Counter[str]()), []
-    if arrived := counts.total() - counts["behind"]:
-        out = counts["gave up"] + counts["crowded"]
-        fate = f"{out:,} never got in" if out else "all got in"
+    counts = sum(rounds, Counter[str]())  # by outcome
+    sentences = []
+    if arrived := counts.total() - counts["behind"]:  # `behind`: planned, but our generator never sent them
+        locked_out = counts["gave up"] + counts["crowded"]
+        fate = f"{locked_out:,} never got in" if locked_out else "all got in"
         waited = f"; {counts[DELAYED]:,} had to retry or wait over {REQUEST_LIMIT_MS / 1000:g} s"
         sentences.append(f"Of {arrived:,} people who came to log in, {fate}{waited if counts[DELAYED] else ''}.")
     if counts["crowded"]:
@@ -55,19 +58,21 @@ def really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
 
 def _of_paths(rounds: Sequence[Round]) -> str:
     """Say how much each of the user's paths got, unless one of them got the whole load."""
-    own = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(OWN_PATH))
-    if not own or (len(own) == 1 and not any(each.with_logins for each in rounds)):
+    own_paths = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(OWN_PATH))
+    one_got_everything = len(own_paths) == 1 and not any(each.with_logins for each in rounds)
+    if not own_paths or one_got_everything:
         return ""
-    parts = [f"{store_of(path).removeprefix(OWN_PATH)} got {rate(path, rounds)} requests" for path in own]
+    parts = [f"{store_of(path).removeprefix(OWN_PATH)} got {rate(path, rounds)} requests" for path in own_paths]
     return f"Each second, {', '.join(parts)}."
 
 
 def of_store(rounds: Sequence[Round]) -> str:
     """Say how often our probers wrote to the store under fault, because the run's load does not set that."""
-    rates = [
-        sum(1000 / ms for path, ms in _intervals(each).items() if store_of(path) == each.store and "/read" not in path)
-        for each in rounds
-    ]
+    rates = []
+    for recorded in rounds:
+        intervals = _intervals(recorded)
+        writers = [path for path in intervals if store_of(path) == recorded.store and "/read" not in path]
+        rates.append(sum(1000 / intervals[path] for path in writers))
     return f"Our probers wrote to the store {_between(rates)} times a second." if any(rates) else ""
 
 
@@ -77,7 +82,12 @@ def rate(path: str, rounds: Sequence[Round]) -> str:
 
 
 def _between(rates: Sequence[float]) -> str:
-    return " to ".join(dict.fromkeys(f"{round(end(rates), 1):g}" for end in (min, max) if rates))
+    """Return `5 to 20`, or `5` if the rates are all alike; empty if there are none."""
+    if not rates:
+        return ""
+    low = f"{round(min(rates), 1):g}"
+    high = f"{round(max(rates), 1):g}"
+    return low if low == high else f"{low} to {high}"
 
 
 def _intervals(recorded: Round) -> dict[str, float]:
@@ -88,10 +98,16 @@ def _intervals(recorded: Round) -> dict[str, float]:
 
 
 def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
-    """Return the stated requests or probes a second in the lightest of these `rates` of run.json."""
+    """Return the requests a second of the lightest load. `every` has the `rates` of run.json, one for each shard.
+
+    Without an `offered` load, the probes of the logins and of the user's paths are the load.
+    """
     return min((each.get("offered") or _probes(each.get("paths") or {}) for each in every), default=None)
 
 
 def _probes(paths: Mapping[str, Any]) -> float:
-    loaded = (path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(OWN_PATH))
-    return round(sum(1000 / float(ms) for ms in loaded if ms), 1)
+    """Return the requests a second of the login prober and the user's paths together."""
+    intervals_ms = (
+        path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(OWN_PATH)
+    )
+    return round(sum(1000 / float(ms) for ms in intervals_ms if ms), 1)

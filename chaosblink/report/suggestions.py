@@ -1,7 +1,12 @@
 """Says what to paste, and where, so that later runs accept a failure but notice when it gets worse.
 
-A platform file can accept lost writes (`may_lose`) and broken rules (`rules_off`). Any other failure gets a line for
-the list of known failures, with a ceiling that leaves room for variation.
+A failure is a broken promise, which is an assertion about an experiment, or a broken conformance rule. There are two
+places to accept one. The platform file, in which the user describes the system under test, can accept lost writes
+(`may_lose`, a time span) and broken rules (`rules_off`). Any other failure gets a line for the file of known failures
+(`--known`), with a ceiling: the highest figure that is still accepted.
+
+An `Outcome` is the result of a whole run, and its `Grounds` are what that was decided from. A verdict's `harm` gives
+the size of a loss as a time. A round is one injection of a fault.
 """
 
 from __future__ import annotations
@@ -28,6 +33,7 @@ from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.wording import class_of
 
 _OFFERED_FOR = timedelta(days=30)
+"""An offered line expires after this time."""
 _HEADROOM = 2
 """An offered ceiling is this multiple of the worst round, because rounds often differ by half."""
 _OPERATIONS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
@@ -60,12 +66,16 @@ class _Place(NamedTuple):
 
 def suggestions(outcome: Outcome) -> list[Suggestion]:
     """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
-    grounds, failing, lines = outcome.grounds, outcome.failing_promises, known_lines(outcome)
+    grounds = outcome.grounds
+    failing = outcome.failing_promises
+    lines = known_lines(outcome)
     acceptable = [each for each in failing if each.key in lines]
-    may_lose, accepted = _may_lose(acceptable, grounds)
+    may_lose, in_platform_file = _may_lose(acceptable, grounds)
     has_platform_file = any(each.source == "the platform file" for each in grounds.promises.values())
-    rules = [each for each in acceptable if has_platform_file and each.is_conformance and each.key not in accepted]
-    accepted |= {each.key for each in rules}
+    rules = [
+        each for each in acceptable if has_platform_file and each.is_conformance and each.key not in in_platform_file
+    ]
+    in_platform_file |= {each.key for each in rules}
     rules_off = ["rules_off:", *(f"  {each.promise}: YOUR REASON" for each in rules)] if rules else []
 
     offers = []
@@ -74,7 +84,7 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
         offers.append(Suggestion(sentence, [*_as_yaml(may_lose), *rules_off]))
     elif rules_off:
         offers.append(Suggestion("To accept a broken rule, merge this into your platform file:", rules_off))
-    if others := [line for key, line in lines.items() if key not in accepted]:
+    if others := [line for key, line in lines.items() if key not in in_platform_file]:
         offers.append(Suggestion(_FOR_KNOWN, others))
     remaining = [each.key.lstrip("/") for each in failing if each.key not in lines]
     remaining += [each.id for each in grounds.failures]
@@ -85,11 +95,19 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
 
 def known_lines(outcome: Outcome) -> dict[str, str]:
     """Return the line for `--known` of each failure that may be accepted, by `experiment/promise`."""
-    failing, checkers = outcome.failing_promises, outcome.grounds.checkers
-    ruined = {each.experiment for each in failing if each.measured.harm and each.measured.harm.total_loss}
-    broken = [each for each in failing if each.verdict == FAIL and each.experiment not in ruined]
-    bounded = [each for each in broken if not each.unit or _has_limit(each, checkers.get(each.promise))]
-    return {each.key: _known_line(each, outcome.grounds.day) for each in bounded if may_be_known(each, checkers)}
+    failing = outcome.failing_promises
+    checkers = outcome.grounds.checkers
+    with_total_loss = {each.experiment for each in failing if each.measured.harm and each.measured.harm.total_loss}
+    lines = {}
+    for verdict in failing:
+        if verdict.verdict != FAIL or verdict.experiment in with_total_loss:
+            continue
+        has_figure = bool(verdict.unit)
+        if has_figure and not _has_limit(verdict, checkers.get(verdict.promise)):
+            continue
+        if may_be_known(verdict, checkers):
+            lines[verdict.key] = _known_line(verdict, outcome.grounds.day)
+    return lines
 
 
 def _has_limit(verdict: Verdict, checked_by: str | None) -> bool:
@@ -99,7 +117,9 @@ def _has_limit(verdict: Verdict, checked_by: str | None) -> bool:
 
 
 def _known_line(verdict: Verdict, day: date) -> str:
-    promise = verdict.key if re.fullmatch(r"\w[\w./-]*", verdict.key) else json.dumps(verdict.key, ensure_ascii=False)
+    """Return the failure's entry as one line of YAML."""
+    needs_no_quotes = re.fullmatch(r"\w[\w./-]*", verdict.key)
+    promise = verdict.key if needs_no_quotes else json.dumps(verdict.key, ensure_ascii=False)
     rest = f"until: {day + _OFFERED_FOR}, reason: Seen on {day}"
     if not (ceiling := _ceiling(verdict)):
         return f"- {{promise: {promise}, {rest}}}  # it has no figure, so this covers any failure"
@@ -116,6 +136,7 @@ def _ceiling(verdict: Verdict) -> str:
         return f"{_seconds_with_room(worst)}s"
     if verdict.unit.startswith(_OPERATIONS):
         return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))
+    # A count of the clients that suffered does not limit how much they suffered.
     return "" if counts_clients(verdict) else str(math.ceil(worst))
 
 
@@ -131,10 +152,15 @@ def _may_lose(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Place, i
     seconds: dict[_Place, int] = {}
     accepted = set()
     for verdict in promised:
-        harm, place = verdict.measured.harm, _place(verdict, grounds.promises[verdict.promise])
-        if place and harm and harm.ms is not None and (allowed := _seconds_with_room(harm.ms)) <= _LONGEST_S:
+        harm = verdict.measured.harm
+        place = _place(verdict, grounds.promises[verdict.promise])
+        if not place or not harm or harm.ms is None:
+            continue
+        allowed = _seconds_with_room(harm.ms)
+        if allowed <= _LONGEST_S:
             seconds[place] = max(allowed, seconds.get(place, 0))
             accepted.add(verdict.key)
+    # Some checkers fail whenever writes are lost. An experiment with `may_lose` drops their promises.
     for verdict in promised:
         is_spoilt = checker(grounds.checkers[verdict.promise]) in SPOILT_BY_LOSS
         if is_spoilt and _Place("experiments", verdict.experiment) in seconds:
@@ -143,18 +169,21 @@ def _may_lose(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Place, i
 
 
 def _place(verdict: Verdict, promise: Promise) -> _Place | None:
-    """Return where a `may_lose` would replace this promise with one that bounds the loss."""
+    """Return where a `may_lose` would replace this promise with one that bounds the loss; None if nowhere."""
     store = verdict.measured.harm.may_lose if verdict.measured.harm else ""
-    is_watch = verdict.experiment == "watched-maintenance"
-    if not store or not (is_watch or promise.source == "the platform file") or verdict.experiment.endswith("storm"):
+    is_maintenance = verdict.experiment == "watched-maintenance"  # the user's own command in place of a fault
+    follows_platform_file = is_maintenance or promise.source == "the platform file"
+    is_storm = verdict.experiment.endswith("storm")  # many faults in a row
+    if not store or not follows_platform_file or is_storm:
         return None
-    if store.startswith(OWN_PATH):
-        return _Place("paths", store.removeprefix(OWN_PATH))
+    if store.startswith(OWN_PATH):  # one of the user's applications
+        return _Place(section="paths", entry=store.removeprefix(OWN_PATH))
     if not class_of(store).entry.takes_may_lose:
         return None
-    if is_watch:  # the experiment's entry would apply to every store
-        return _Place(store, "")
-    return _Place("experiments", verdict.experiment) if promise.arguments["stores"] == "under-fault" else None
+    if is_maintenance:  # the experiment's entry would apply to every store
+        return _Place(section=store, entry="")
+    is_about_attacked_store = promise.arguments["stores"] == "under-fault"
+    return _Place(section="experiments", entry=verdict.experiment) if is_about_attacked_store else None
 
 
 def _as_yaml(seconds: Mapping[_Place, int]) -> list[str]:

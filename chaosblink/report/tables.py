@@ -1,4 +1,9 @@
-"""Builds the tables of an experiment's section. Each row is written as `{heading: cell}`; an empty cell is None."""
+"""Builds the tables in the report's section about one experiment.
+
+Each row is written as `{heading: cell}`, and an empty cell is None. A round is one injection of the fault, a store is
+one replicated database, and a path is one measuring client. A `Hit` is a stage of the failover, such as the promotion,
+at which the experiment ended its fault or added another.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +34,11 @@ class Table(list[list[Any]]):
         super().__init__([row.get(heading) for heading in self.headings] for row in every)
 
 
-def _flaw(one: RoundFigures) -> str:
-    return ", incomplete" if "own_trouble" in one.recorded.settings else ", late clients" if one.disturbed else ""
+def _flaw(figures: RoundFigures) -> str:
+    """Return the note after a round's name if our own tools failed or fell behind in it."""
+    if "own_trouble" in figures.recorded.settings:
+        return ", incomplete"
+    return ", late clients" if figures.disturbed else ""
 
 
 def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
@@ -39,26 +47,26 @@ def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
     services = dict.fromkeys(each.service for each in outages)
     rows: list[Cells] = [
         {
-            "Round": one.name + _flaw(one),
-            **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, one.name)) for name in services},
-            **{(_STEPS[name], "after"): _step(one, name) for name in STAGES},
-            ("All servers back", "after"): None if one.redundant_ms is None else seconds(one.redundant_ms),
-            "Leadership": one.recovery.kind if one.recovery and one.recovery.kind != NO_LEADER else None,
+            "Round": figures.name + _flaw(figures),
+            **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, figures.name)) for name in services},
+            **{(_STEPS[name], "after"): _step(figures, name) for name in STAGES},
+            ("All servers back", "after"): None if figures.redundant_ms is None else seconds(figures.redundant_ms),
+            "Leadership": figures.recovery.kind if figures.recovery and figures.recovery.kind != NO_LEADER else None,
         }
-        for one in rounds
+        for figures in rounds
     ]
     filled = {heading for row in rows for heading, cell in row.items() if cell}
     return Table({heading: cell for heading, cell in row.items() if heading in filled} for row in rows)
 
 
-def _step(one: RoundFigures, name: str) -> str | None:
-    ms = one.recovery.stage(name).ms if one.recovery else None
+def _step(figures: RoundFigures, name: str) -> str | None:
+    ms = figures.recovery.stage(name).ms if figures.recovery else None
     return None if ms is None else seconds(ms)
 
 
 def by_machine(rounds: list[RoundFigures]) -> Table:
     """Return the load on the machine in each round that measured it."""
-    machines = {one.name: one.machine for one in rounds if one.machine}
+    machines = {figures.name: figures.machine for figures in rounds if figures.machine}
     others = "Other programs" if all(each.sees_others for each in machines.values()) else "A hypervisor withheld"
     return Table(
         {
@@ -72,15 +80,16 @@ def by_machine(rounds: list[RoundFigures]) -> Table:
 
 def by_stage(rounds: list[RoundFigures]) -> Table:
     """Return the stages of the failover at which each round hit; nothing if no round hit one."""
-    if not any(one.hits for one in rounds):
+    if not any(figures.hits for figures in rounds):
         return Table([])
-    return Table(_stage(one.name, hit) for one in rounds for hit in one.hits or (None,))
+    # A round that reached no stage still gets a row.
+    return Table(_stage_row(figures.name, hit) for figures in rounds for hit in figures.hits or (None,))
 
 
-def _stage(name: str, hit: Hit | None) -> Cells:
+def _stage_row(round_name: str, hit: Hit | None) -> Cells:
     victims = f" ({', '.join(hit.victims)})" if hit and hit.victims else ""
     return {
-        "Round": name,
+        "Round": round_name,
         "When": hit.moment if hit else "no stage was reached",
         ("Seen after", "ms"): hit and hit.ms,
         "What happened then": hit and hit.action + victims,
@@ -92,15 +101,21 @@ def _stage(name: str, hit: Hit | None) -> Cells:
 
 def by_store(rounds: list[RoundFigures]) -> Table:
     """Return what each store holds afterwards, summed over all rounds."""
-    return Table(_store(name, rounds) for name in dict.fromkeys(each.store for one in rounds for each in one.stores))
+    return Table(
+        _store_row(name, rounds) for name in dict.fromkeys(each.store for figures in rounds for each in figures.stores)
+    )
 
 
-def _store(name: str, rounds: list[RoundFigures]) -> Cells:
-    by_round = [(one.name, store) for one in rounds for store in one.stores if store.store == name]
-    sums, read = total([store for _, store in by_round]), sum(store.lost is not None for _, store in by_round)
+def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
+    by_round = [(figures.name, store) for figures in rounds for store in figures.stores if store.store == name]
+    sums = total([store for _, store in by_round])
+    rounds_read = sum(store.lost is not None for _, store in by_round)
+    unread = "; ".join(f"{round_name}: {store.why}" for round_name, store in by_round if store.why)
 
     def at_least(count: int) -> str:
-        return "not read" if not read else amount(count) if read == len(by_round) else f"{amount(count)} or more"
+        if not rounds_read:
+            return "not read"
+        return amount(count) if rounds_read == len(by_round) else f"{amount(count)} or more"
 
     return {
         "Store": name,
@@ -108,21 +123,26 @@ def _store(name: str, rounds: list[RoundFigures]) -> Cells:
         ("Lost", ""): at_least(sums.lost),
         ("Refused but stored", ""): at_least(sums.phantom),
         ("Stored twice", ""): at_least(sums.duplicate),
-        "Rounds that could not be read": "; ".join(f"{at}: {store.why}" for at, store in by_round if store.why)
-        or "none",
+        "Rounds that could not be read": unread or "none",
     }
 
 
 def by_path(rounds: list[RoundFigures]) -> Table:
     """Return every prober in every round."""
-    names = dict.fromkeys(path.path for one in rounds for path in one.paths)
-    return Table(_path(one.name, path) for name in names for one in rounds for path in one.paths if path.path == name)
+    names = dict.fromkeys(path.path for figures in rounds for path in figures.paths)
+    return Table(
+        _path_row(figures.name, path)
+        for name in names
+        for figures in rounds
+        for path in figures.paths
+        if path.path == name
+    )
 
 
-def _path(name: str, path: PathFigures) -> Cells:
+def _path_row(round_name: str, path: PathFigures) -> Cells:
     return {
         "Client": path.path,
-        "Round": name,
+        "Round": round_name,
         ("Down", "for"): path.outage and figure(path.outage),
         ("Operations", ""): path.total,
         ("Succeeded", ""): path.acknowledged,

@@ -27,8 +27,9 @@ SHAPES = {
     "square": "m-5-5h10v10h-10z",
     "triangle": "m0-4l4.5 8h-9z",
 }
-"""Outlines of the marks, relative to their centre."""
+"""Outlines of the marks, relative to their centre, as SVG paths."""
 _ids = itertools.count(1)
+"""Numbers the drawings, because the ids of their titles must be unique on the page."""
 
 Point = tuple[float, float]
 
@@ -65,15 +66,19 @@ class Scale:
     def __call__(self, value: float) -> float:
         """Return the pixel of a value."""
         stretch = math.log10 if self.logarithmic else float
-        low, high, value = map(stretch, (self.low, self.high, min(max(value, self.low), self.high)))
-        return self.start + (value - low) / (high - low or 1) * (self.end - self.start)
+        clamped = min(max(value, self.low), self.high)
+        span = stretch(self.high) - stretch(self.low)
+        share = (stretch(clamped) - stretch(self.low)) / (span or 1)
+        return self.start + share * (self.end - self.start)
 
     def ticks(self, most: int) -> list[float]:
         """Return round values for an axis: every power of ten, or at most `most` equal steps."""
         if self.logarithmic:
             return [10.0**power for power in range(round(math.log10(self.low)), round(math.log10(self.high)) + 1)]
         step = round_step(self.high - self.low, most)
-        return [each * step for each in range(math.ceil(self.low / step), math.floor(self.high / step + 1e-9) + 1)]
+        first = math.ceil(self.low / step)
+        last = math.floor(self.high / step + 1e-9)  # a float error must not drop the tick at `high`
+        return [multiple * step for multiple in range(first, last + 1)]
 
 
 def is_number(value: object) -> TypeGuard[int | float]:
@@ -97,7 +102,8 @@ class Canvas:
     """One drawing, filled from top to bottom; `height` is how much of it is used."""
 
     def __init__(self, width: int) -> None:
-        self.width, self.height = width, 2.0
+        self.width = width
+        self.height = 2.0
         self.right = width - MARGIN
         self._parts: list[str] = []
 
@@ -139,16 +145,20 @@ class Canvas:
 
     def legend(self, looks: dict[str, Look]) -> None:
         """Name the looks, in as many rows as they need."""
-        x, y = math.inf, 0.0
+        sample_width, gap, row_height = 24, 14, 16  # pixels
+        x = math.inf  # so that the first entry begins a row
+        y = 0.0
         for name, look in looks.items():
-            if x + 24 + width_of(name) > self.width:
-                x, y = 0, self.take(16)[0] + 7
+            if x + sample_width + width_of(name) > self.width:
+                top, _ = self.take(row_height)
+                x = 0
+                y = top + 7
             if look.shape:
                 self.marks([(x + 10, y)], look)
             else:
                 self.line([(x, y), (x + 20, y)], look, 2)
-            self.text(x + 24, y + 4, name)
-            x += 24 + width_of(name) + 14
+            self.text(x + sample_width, y + 4, name)
+            x += sample_width + width_of(name) + gap
         self.take(8)
 
     def x_axis(self, x: Scale, title: str, grid_from: float | None = None) -> None:
@@ -158,7 +168,8 @@ class Canvas:
         for value in x.ticks(14 if self.width == WIDE else 6):
             self.line([(x(value), top if grid_from is None else grid_from), (x(value), top + 5)], Look("grid"))
             half = width_of(_number(value)) / 2
-            self.text(min(max(x(value), half), self.width - half), top + 16, _number(value), "muted", "middle")
+            centre = min(max(x(value), half), self.width - half)  # keeps the label inside the drawing
+            self.text(centre, top + 16, _number(value), "muted", "middle")
         self.text((x.start + x.end) / 2, top + 30, title, "muted", "middle")
 
     def y_axis(self, y: Scale, left: float) -> None:

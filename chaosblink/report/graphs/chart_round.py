@@ -1,13 +1,16 @@
-"""Draws the graphs of one round over time: its clients' outages, latencies, CPU use and the machine's speed.
+"""Draws the report's graphs of one round over time: its clients' outages, latencies, CPU use and the machine's speed.
 
-A round has thousands of operations, so they are first sorted into bins of time. `t0` is the moment of the fault, in
-ns, and a path is one measuring client, such as `postgresql/fresh`.
+A round is one injection of a fault, which took effect at `t0` (ns). It has thousands of operations, so they are first
+sorted into bins of time. A path is one measuring client, such as `postgresql/fresh`.
+
+Each graph has a function `draw`, which `chart` calls once for a wide and once for a narrow canvas. `x` and `y` are
+`Scale`s, which turn values into pixels.
 """
 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from itertools import groupby
@@ -26,8 +29,14 @@ from chaosblink.report.rounds.outages import figure
 from chaosblink.report.wording import class_of
 
 BIN_MS = 100.0
+"""The width of the narrowest bin."""
+_GAP_IN_BINS = 1.5
+"""Two bins whose middles are further apart than this have an empty one between them."""
+_LEVELS_PER_DECADE = 20
+"""How many rows of marks fit between two powers of ten on the latency axis."""
 
 Row = dict[str, Any]
+"""One point of a graph. `at` is its time in seconds after t0."""
 T = TypeVar("T")
 
 
@@ -50,30 +59,37 @@ def latencies(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[R
     Bins without a success become one row of None, which breaks the line, so that only measured values are drawn.
     """
     rows: list[Row] = []
-    took = ((one.start, _latency(one)) for one in operations if one.outcome == "ok")
+    took = ((op.start, _latency(op)) for op in operations if op.outcome == "ok")
     for at, values in binned(took, t0, bin_ms):
-        if rows and at - rows[-1]["at"] > 1.5 * bin_ms / 1000:
+        if rows and at - rows[-1]["at"] > _GAP_IN_BINS * bin_ms / 1000:
             rows.append({"at": at - bin_ms / 1000, "median": None, "slowest": None})
         rows.append({"at": at, "median": round(median(values), 2), "slowest": round(max(values), 2)})
     return rows
 
 
 def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]:
-    """Return all operations that failed or are unknown, those that share a dot of the graph as one.
+    """Return a mark for each operation that failed or has an unknown outcome: {at, ms, outcome, count}.
 
-    `step_s` is the width of a dot in seconds, its height a twentieth of a decade. Rows: {at, ms, outcome, count}.
+    Marks that would cover each other are merged: those within one bin of `step_s` seconds and one level of latency.
     """
-    missed = [one for one in operations if one.outcome != "ok"]
-    dots = ((one.start, (round(math.log10(_latency(one)) * 20), one.outcome)) for one in missed)
-    return [
-        {"at": at, "ms": round(10 ** (level / 20), 3), "outcome": outcome, "count": in_bin.count((level, outcome))}
-        for at, in_bin in binned(dots, t0, step_s * 1000)
-        for level, outcome in sorted(set(in_bin))
-    ]
+    marks = []
+    for op in operations:
+        if op.outcome != "ok":
+            level = round(math.log10(_latency(op)) * _LEVELS_PER_DECADE)
+            marks.append((op.start, (level, op.outcome)))
+    rows: list[Row] = []
+    for at, in_bin in binned(marks, t0, step_s * 1000):
+        for (level, outcome), count in sorted(Counter(in_bin).items()):
+            ms = round(10 ** (level / _LEVELS_PER_DECADE), 3)
+            rows.append({"at": at, "ms": ms, "outcome": outcome, "count": count})
+    return rows
 
 
 def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -> list[Row]:
-    """Return what a component uses of one core, its instances' means per bin summed: {at, name, percent}."""
+    """Return the percent of one core that each component uses in each bin: {at, name, percent}.
+
+    That is the sum of the means of the component's servers.
+    """
     samples: dict[str, list[tuple[int, float]]] = defaultdict(list)
     for event in events:
         if event.kind == "cpu" and isinstance(event.data.get("percent"), int | float):
@@ -86,7 +102,10 @@ def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -
 
 
 def component_of(instance: str) -> str:
-    """Return `ledger` for `ledger-1`; with sets also for `ledger-master-0`, where names include the first role."""
+    """Return the component of a server: `ledger` for `ledger-1`.
+
+    If a product runs as several replica sets, a server's name also has its first role, as in `ledger-master-0`.
+    """
     first = instance.partition("-")[0]
     return first if class_of(first).has_sets else instance.rsplit("-", 1)[0]
 
@@ -108,6 +127,12 @@ _LANE, PLOT = 28, 130
 """Pixels of height for a lane, and for a graph with a second axis."""
 _GUTTER = 44
 """Pixels left of every time axis, so that the graphs of a round are aligned."""
+_MIN_SHADE_S = 0.05
+"""The shortest time that is shaded as the fault."""
+_MARK_WIDTH = 2
+"""Pixels within which the marks of failures are merged."""
+_COLOURS = 7
+"""report.css has the colours `line1` to `line7`, and _DASHES has as many patterns."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,30 +155,35 @@ class Window:
 
 
 def window(recorded: Round, redundant_ms: float | None) -> Window | None:
-    """Return the time window of a round, the whole recording; None without t0 or operations.
+    """Return the time axis for a round's whole recording; None without t0 or operations.
 
-    The fault window lasts from t0 to full redundancy or, if that is unknown, to the proven end of the fault.
+    The shaded part lasts from t0 until every server was back (`redundant_ms`) or, if that is unknown, the fault ended.
     """
     t0 = recorded.t0
     if t0 is None or not recorded.operations:
         return None
     start = min(operation.start for operation in recorded.operations)
     end = max(operation.end for operation in recorded.operations)
-    gone = recorded.faults("healed") or recorded.faults("reverted")
-    first, last, healed = (seconds(at, t0) for at in (start, end, gone[-1].at if gone else end))
-    fault_end = healed if redundant_ms is None else redundant_ms / 1000
-    return Window(t0, first, last, min(max(fault_end, 0.05), last))
+    if redundant_ms is None:
+        endings = recorded.faults("healed") or recorded.faults("reverted")  # healed: the undo is proven
+        fault_end_s = seconds(endings[-1].at if endings else end, t0)
+    else:
+        fault_end_s = redundant_ms / 1000
+    end_s = seconds(end, t0)
+    return Window(t0, start=seconds(start, t0), end=end_s, fault_end=min(max(fault_end_s, _MIN_SHADE_S), end_s))
 
 
 def lanes(recorded: Round, view: Window, in_focus: Collection[str]) -> Figure:
-    """Draw a lane for each client that is in focus or had trouble. Every operation is drawn until it ends."""
-    bars = {}
+    """Draw a horizontal lane for each client that had trouble, or is `in_focus` because the experiment is about it."""
+    bars = {}  # by the lane's label and then by state, the spans in ns
     for path, client in recorded.clients.items():
         outage = outage_of(client, view.t0)
         failed = [(op.start, op.end) for op in client.operations if op.outcome != "ok"]
         if path in in_focus or outage.spans or failed:
+            # The client's normal pauses between two operations must not show as gaps in its bar.
             usual_pause_ns = round(max(BIN_MS, 2 * client.interval_ms, client.pause_ms) * 1e6)
-            label = f"{client.title}: {f'down for {figure(outage)}' if outage.ms else 'never down'}"
+            downtime = f"down for {figure(outage)}" if outage.ms else "never down"
+            label = f"{client.title}: {downtime}"
             bars[f"{label}; {len(failed):,} of {len(client.operations):,} failed"] = {
                 _SERVED: joined(((op.start, op.end) for op in client.operations), usual_pause_ns),
                 _FAILED: joined(failed),
@@ -180,7 +210,8 @@ def latency(recorded: Round, view: Window, path: str) -> Figure:
     operations = recorded.on(path)
     rows = latencies(operations, view.t0, _bin_ms(recorded, path))
     unbroken = [list(stretch) for gap, stretch in groupby(rows, key=lambda row: row["median"] is None) if not gap]
-    powers = [math.log10(_latency(one)) for one in operations] or [0]
+    # The logarithmic axis runs from 10**lowest to 10**highest ms.
+    powers = [math.log10(_latency(op)) for op in operations] or [0]
     lowest = math.floor(min(powers))
     highest = max(math.ceil(max(powers)), lowest + 1)
 
@@ -192,11 +223,13 @@ def latency(recorded: Round, view: Window, path: str) -> Figure:
         canvas.marks([(x(row["at"]), y(row["slowest"])) for each in unbroken for row in each], Look("ok", shape="dot"))
         for stretch in unbroken:
             canvas.line([(x(row["at"]), y(row["median"])) for row in stretch], Look("ok"), 1.2)
-        missed = misses(operations, view.t0, 2 * (view.end - view.start or 1) / (x.end - x.start))
+        mark_width_s = _MARK_WIDTH * (view.end - view.start or 1) / (x.end - x.start)
+        missed = misses(operations, view.t0, mark_width_s)
         for outcome, look in _MISSES.items():
             canvas.marks([(x(row["at"]), y(row["ms"])) for row in missed if row["outcome"] == outcome], look)
 
-    failed, unknown = (sum(operation.outcome == word for operation in operations) for word in ("fail", "unknown"))
+    failed = sum(op.outcome == "fail" for op in operations)
+    unknown = sum(op.outcome == "unknown" for op in operations)
     summary = f"{len(operations):,} operations, {failed:,} failed, {unknown:,} of unknown outcome"
     note = "Milliseconds, at the time when each request began. The line is the median, and the dots are the slowest."
     return chart(f"Latency of {path}", summary, draw, note)
@@ -222,7 +255,7 @@ def cpu(recorded: Round, view: Window) -> Figure | None:
 
 
 def machine(recorded: Round, view: Window) -> Figure | None:
-    """Draw how slow the machine was, with a bar over each slow stretch; None when its speed was not sampled."""
+    """Draw how slow the test machine was, with a bar wherever that keeps times from counting; None without samples."""
     slowness = Slowness(recorded.events)
     curve = [(seconds(at, view.t0), value) for at, value in slowness.curve() if value]
     rows: list[Row] = [{"at": at, "name": "slowness", "value": value} for at, value in curve]
@@ -230,20 +263,20 @@ def machine(recorded: Round, view: Window) -> Figure | None:
         return None
     worst = max(row["value"] for row in rows)
     rows += [{"at": at, "name": "slow from here", "value": slowness.limit} for at in (view.start, view.end)]
-    left_out = [(seconds(start, view.t0), seconds(end, view.t0)) for start, end in untimed(recorded)]
-    left_out = [(max(start, view.start), min(end, view.end)) for start, end in left_out]
-    left_out = [(start, end) for start, end in left_out if start < end]
+    slow_spans = [(seconds(start, view.t0), seconds(end, view.t0)) for start, end in untimed(recorded)]
+    slow_spans = [(max(start, view.start), min(end, view.end)) for start, end in slow_spans]
+    slow_spans = [(start, end) for start, end in slow_spans if start < end]
 
     def draw(canvas: Canvas) -> None:
         x, top, _ = lines(canvas, view, rows, "value", _MACHINE)
-        for start, end in left_out:
+        for start, end in slow_spans:
             canvas.bar(x(start), max(x(end), x(start) + 1), top, 6, "unknown")
 
-    when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in left_out])
+    when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in slow_spans])
     meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "It was never slow."
     if not recorded.rules.slow_stretches:
         meaning = "The release that recorded this round judged it by the speed before the fault."
-    elif control := recorded.settings.get("control"):
+    elif control := recorded.settings.get("control"):  # a control measurement under the lightest load
         meaning += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
     note = f"At 2, work takes twice as long as on our reference machine. {meaning}"
     return chart("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)
@@ -252,10 +285,12 @@ def machine(recorded: Round, view: Window) -> Figure | None:
 def lines(
     canvas: Canvas, view: Window, rows: list[Row], field: str, looks: dict[str, Look]
 ) -> tuple[Scale, float, float]:
-    """Draw one line for each name over the time of the round, and return what `Window.frame` does."""
+    """Draw `field` of the rows over time, with one line for each `name`. Return the x scale, the top and the bottom."""
     shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and is_number(row[field])]
-    low, high = (extreme([0, *(row[field] for row in shown)]) for extreme in (min, max))
-    step = round_step(high - low, 4)
+    values = [0, *(row[field] for row in shown)]  # the axis always includes zero
+    low = min(values)
+    high = max(values)
+    step = round_step(high - low, most=4)
     canvas.legend(looks)
     x, top, bottom = view.frame(canvas, PLOT)
     y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
@@ -267,7 +302,11 @@ def lines(
 
 def looks_of(names: list[str]) -> dict[str, Look]:
     """Give each name a colour and dashes, so that lines differ without colours too."""
-    return {name: Look(f"line{at % 7 + 1}", _DASHES[(at + at // 7) % 7]) for at, name in enumerate(names)}
+    looks = {}
+    for position, name in enumerate(names):
+        lap, colour = divmod(position, _COLOURS)  # when the colours repeat, each gets the next pattern of dashes
+        looks[name] = Look(f"line{colour + 1}", _DASHES[(colour + lap) % len(_DASHES)])
+    return looks
 
 
 def _bin_ms(recorded: Round, path: str) -> float:

@@ -1,4 +1,8 @@
-"""Draws an experiment's main graph: when writes and logins were down in each round, against the promised limit."""
+"""Draws an experiment's main graph: when writes and logins were down in each round, against the promised limit.
+
+A round is one injection of the fault. Each row is one service in one round, with a bar for each interruption, a dashed
+line for the limit, and a triangle where the experiment acted on a chosen stage of the failover.
+"""
 
 from __future__ import annotations
 
@@ -11,29 +15,44 @@ _IN_TIME, _LATE = Look("seg2", shape="square"), Look("fail", shape="square")
 _LIMIT, _STAGE = Look("ink", "3 2"), Look("ink", shape="triangle")
 _ROW = 26
 """Pixels of height for one service in one round."""
+_AXIS_ROOM = 1.03
+"""The time axis runs a little past the last moment that is drawn."""
 
 
 def outages(rows: Sequence[ServiceOutage]) -> Figure | None:
     """Draw a labelled bar for each service in each round; None if none was ever down."""
     if not any(row.outage.spans for row in rows):
         return None
-    moments = [ms for row in rows for ms in (row.limit_at_ms or 0, *row.stages_ms, *(at for _, at in row.outage.spans))]
-    looks = {"down": _IN_TIME, "down for too long": _LATE, "limit": _LIMIT, "chosen stage": _STAGE}
-    used = [
-        any(row.outage.spans and not row.is_late for row in rows),
-        any(row.is_late for row in rows),
-        any(row.limit_at_ms for row in rows),
-        any(row.stages_ms for row in rows),
-    ]
+    last_ms = max(_last_moment_ms(row) for row in rows)
 
     def draw(canvas: Canvas) -> None:
-        canvas.legend({name: look for (name, look), is_used in zip(looks.items(), used, strict=True) if is_used})
-        x, (top, _) = Scale(0, 1.03 * max(moments) / 1000, 1, canvas.right), canvas.take(_ROW * len(rows))
+        canvas.legend(_looks_in_use(rows))
+        x = Scale(low=0, high=_AXIS_ROOM * last_ms / 1000, start=1, end=canvas.right)  # seconds to pixels
+        top, _ = canvas.take(_ROW * len(rows))
         canvas.x_axis(x, "seconds after the fault", grid_from=top)
         for position, row in enumerate(rows):
             _draw_row(canvas, x, top + _ROW * position, row)
 
     return chart("Outages in each round", "; ".join(row.sentence for row in rows), draw)
+
+
+def _last_moment_ms(row: ServiceOutage) -> float:
+    ends = [end for _, end in row.outage.spans]
+    return max([row.limit_at_ms or 0, *row.stages_ms, *ends])
+
+
+def _looks_in_use(rows: Sequence[ServiceOutage]) -> dict[str, Look]:
+    """Return the entries of the legend, for only what these rows show."""
+    looks = {}
+    if any(row.outage.spans and not row.is_late for row in rows):
+        looks["down"] = _IN_TIME
+    if any(row.is_late for row in rows):
+        looks["down for too long"] = _LATE
+    if any(row.limit_at_ms for row in rows):
+        looks["limit"] = _LIMIT
+    if any(row.stages_ms for row in rows):
+        looks["chosen stage"] = _STAGE
+    return looks
 
 
 def _draw_row(canvas: Canvas, x: Scale, top: float, row: ServiceOutage) -> None:

@@ -1,4 +1,11 @@
-"""Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing."""
+"""Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing.
+
+A round is one injection of a fault, at `hit_at` (ns), and victims are the servers that it hit. Its `Course` has the
+moments of the failover, in ms after the fault. A store is one replicated database, and a path is one measuring client.
+A stock client is a client library with its default settings; its operations are in `recorded.applications`.
+
+STATES events are snapshots of all servers, taken at the end of the fault and at the end of the round.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +13,11 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import Any
 
-from chaosblink.history import STATES, WallClock, kind_of, store_of
+from chaosblink.history import STATES, Operation, WallClock, kind_of, store_of
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.maintenance import facts
+from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS
 from chaosblink.judgement.impact.stages import victims_of
@@ -21,6 +29,8 @@ from chaosblink.report.wording import class_of
 
 _STUCK_MS = 5000.0
 """A write that still waits this long after new connections work again is not just late."""
+_MAX_OBSTACLES = 3
+"""The most obstacles to a recovery that are quoted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,29 +57,53 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     """Return the evidence of a round; none if its fault was not recorded."""
     if recorded.t0 is None:
         return Evidence()
-    lost, t0 = losses(recorded), recorded.hit_at
-    bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > t0)
-    errors = [((op.end - t0) / 1e6, op.said) for op in bad]
-    sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(errors)]
+    lost = losses(recorded)
+    errors = _server_errors(recorded)
     remedies = list(_hung_clients(recorded) if course.traits.silent else _open_connections(recorded, course))
-    sentences += [*remedies, *_states(recorded), *_files(recorded)]
+    sentences = [
+        *_times(recorded, course),
+        *(loss.sentence for loss in lost),
+        *_commonest_error(errors),
+        *remedies,
+        *_states(recorded),
+        *_files(recorded),
+    ]
     obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
-    components = sorted({recorded.component, *hit_stores(recorded).values()})
-    in_the_way = list(dict.fromkeys(obstacles))[:3]
-    logins, calm_ms = failed_logins(recorded), _calm_ms(recorded)
-    return Evidence(sentences, lost, components, errors, in_the_way, remedies, logins, calm_ms, _dead(recorded))
+    return Evidence(
+        sentences=sentences,
+        losses=lost,
+        components=sorted({recorded.component, *hit_stores(recorded).values()}),
+        errors=errors,
+        obstacles=list(dict.fromkeys(obstacles))[:_MAX_OBSTACLES],
+        remedies=remedies,
+        logins=failed_logins(recorded),
+        calm_ms=_calm_ms(recorded),
+        dead=_dead_bystanders(recorded),
+    )
+
+
+def _server_errors(recorded: Round) -> list[tuple[float, str]]:
+    """Return the error messages that our clients got after the fault, each with its ms."""
+    operations = (*recorded.operations, *recorded.patient)  # the timed clients, and the writers that are not timed
+    return [((op.end - recorded.hit_at) / 1e6, op.said) for op in operations if op.said and op.end > recorded.hit_at]
 
 
 def _calm_ms(recorded: Round) -> float:
+    """Return from when on service was normal, in ms after the fault; infinity if it never was.
+
+    That is SHORTEST_NS after the last disturbance: a missing server, a failed operation, or a change of role.
+    """
     redundant_ms = recorded.settings.get("redundant_ms")
     if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted):
         return math.inf
-    failed = (op.end for each in recorded.clients.values() for op in each.operations if op.outcome != "ok")
-    last = max([recorded.reverted + redundant_ms * 1e6, *failed, *_role_changes(recorded)])
-    return (last + SHORTEST_NS - recorded.hit_at) / 1e6
+    all_back_by = recorded.reverted + redundant_ms * 1e6
+    failures = (op.end for client in recorded.clients.values() for op in client.operations if op.outcome != "ok")
+    last_disturbance = max([all_back_by, *failures, *_role_changes(recorded)])
+    return (last_disturbance + SHORTEST_NS - recorded.hit_at) / 1e6
 
 
 def _role_changes(recorded: Round) -> Iterator[int]:
+    """Yield the moments (ns) at which a server reported another role than before."""
     last: dict[object, object] = {}
     for event in (each for each in recorded.events if each.kind == "role"):
         server, role = event.data.get("instance"), event.data.get("role")
@@ -78,18 +112,30 @@ def _role_changes(recorded: Round) -> Iterator[int]:
         last[server] = role
 
 
-def _dead(recorded: Round) -> list[str]:
-    looks = [event.data["servers"] for event in recorded.events if event.kind == STATES and event.data["servers"]]
-    return [name for last in looks[-1:] for name in last if last[name] == "down" and name not in victims_of(recorded)]
+def _snapshots(recorded: Round) -> list[dict[str, Any]]:
+    """Return the snapshots of the servers' states that are not empty."""
+    return [event.data for event in recorded.events if event.kind == STATES and event.data["servers"]]
+
+
+def _dead_bystanders(recorded: Round) -> list[str]:
+    """Return the servers that are down in the last snapshot, although the fault did not hit them."""
+    if not (snapshots := _snapshots(recorded)):
+        return []
+    states = snapshots[-1]["servers"]
+    return [name for name, state in states.items() if state == "down" and name not in victims_of(recorded)]
 
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:
-    if clock := WallClock.of(recorded.settings):
-        later = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
-        moments = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later.items() if ms is not None)
-        what = "The maintenance began" if facts(recorded) else f"The fault hit {names(victims_of(recorded))}"
-        hit = f"{what} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"
-        yield "; ".join([hit, *(f"{what} at {clock.at(at):%H:%M:%S}" for at, what in moments)]) + "."
+    """Yield a sentence with the main moments as times of day, so that the user can find them in logs."""
+    if not (clock := WallClock.of(recorded.settings)):
+        return
+    is_maintenance = maintenance_facts(recorded)  # the user's own command ran in place of a fault
+    beginning = "The maintenance began" if is_maintenance else f"The fault hit {names(victims_of(recorded))}"
+    later_ms = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
+    later = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
+    clauses = [f"{beginning} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"]
+    clauses += [f"{what} at {clock.at(at):%H:%M:%S}" for at, what in later]
+    yield "; ".join(clauses) + "."
 
 
 def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
@@ -98,30 +144,42 @@ def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
 
 
 def _hung_clients(recorded: Round) -> Iterator[str]:
-    """Name the stock clients whose write went on waiting while their store took other writes, and what they need."""
-    hung: dict[str, set[str]] = {}
-    stuck_ns = _STUCK_MS * 1e6
-    for op in (op for op in recorded.applications if op.path in recorded.clients and op.end - op.start > stuck_ns):
-        since, until = max(op.start, recorded.hit_at), min(op.end, recorded.reverted or op.end) - stuck_ns
-        served = (each for each in recorded.written if each.outcome == "ok" and since < each.start < each.end < until)
-        if any(store_of(each.path) == store_of(op.path) and each.end > until - stuck_ns for each in served):
-            hung.setdefault(store_of(op.path), set()).add(kind_of(op.path))
-    for store, clients in sorted(hung.items()):
+    """After a power loss, name the stock clients that hung on a dead connection, and the settings that they need."""
+    hung_by_store: dict[str, set[str]] = {}
+    for op in recorded.applications:
+        if op.path in recorded.clients and _hung_while_others_wrote(recorded, op):
+            hung_by_store.setdefault(store_of(op.path), set()).add(kind_of(op.path))
+    for store, clients in sorted(hung_by_store.items()):
         yield (
             f"{names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
             f"connection. Clients need {class_of(store).advice().if_silent}."
         )
 
 
+def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
+    """Return whether a write kept waiting, under the fault, for _STUCK_MS after a later one had succeeded."""
+    stuck_ns = _STUCK_MS * 1e6
+    if write.end - write.start <= stuck_ns:
+        return False
+    waited_from = max(write.start, recorded.hit_at)
+    waited_until = min(write.end, recorded.reverted or write.end)
+    latest_end = waited_until - stuck_ns
+    earliest_end = latest_end - stuck_ns
+    successes = (op for op in recorded.written if op.outcome == "ok" and store_of(op.path) == store_of(write.path))
+    return any(waited_from < op.start < op.end < latest_end and op.end > earliest_end for op in successes)
+
+
 def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
     """Name the stock clients whose write began before the failover, and hung for as long as the old leader did."""
-    led, followed, undone = course.leader_ms, course.followed_ms, course.undone_ms
-    if led is None or followed is None or undone is None or undone - followed < _STUCK_MS:
+    if course.leader_ms is None or course.followed_ms is None or course.undone_ms is None:
+        return
+    if course.undone_ms - course.followed_ms < _STUCK_MS:  # too short to tell a hung client from a late one
         return
     if not course.leader_was_hit or course.restarted or not course.traits.hangs:
         return
-    since, until = (recorded.hit_at + ms * 1e6 for ms in (min(led, _STUCK_MS), undone))
-    hung = {op.path for op in recorded.applications if op.start < since and op.end > until}
+    began_before = recorded.hit_at + min(course.leader_ms, _STUCK_MS) * 1e6
+    fault_end = recorded.hit_at + course.undone_ms * 1e6
+    hung = {op.path for op in recorded.applications if op.start < began_before and op.end > fault_end}
     if not (clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store)):
         return
     waited = f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for"
@@ -138,20 +196,23 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
 
 
 def _states(recorded: Round) -> Iterator[str]:
+    """Yield a sentence for each snapshot of the servers, followed by what they said hindered their recovery."""
     victims = victims_of(recorded)
-    for data in (event.data for event in recorded.events if event.kind == STATES and event.data["servers"]):
-        alike: dict[str, list[str]] = {}
-        for name, state in data["servers"].items():
-            ours = (
-                ", by our fault" if data["under_fault"] and name in victims and state in ("down", "no answer") else ""
-            )
-            alike.setdefault(state + ours, []).append(name)
-        when = "at the end of the fault" if data["under_fault"] else "at the end of the round"
-        yield f"The servers {when}: {'; '.join(f'{names(each)} ({state})' for state, each in alike.items())}."
-        yield from (f"{line[0].upper()}{line[1:]}." for line in list(dict.fromkeys(data["obstacles"]))[:3])
+    for snapshot in _snapshots(recorded):
+        servers_by_state: dict[str, list[str]] = {}
+        for name, state in snapshot["servers"].items():
+            is_our_doing = snapshot["under_fault"] and name in victims and state in ("down", "no answer")
+            label = f"{state}, by our fault" if is_our_doing else state
+            servers_by_state.setdefault(label, []).append(name)
+        when = "at the end of the fault" if snapshot["under_fault"] else "at the end of the round"
+        groups = "; ".join(f"{names(servers)} ({state})" for state, servers in servers_by_state.items())
+        yield f"The servers {when}: {groups}."
+        for obstacle in list(dict.fromkeys(snapshot["obstacles"]))[:_MAX_OBSTACLES]:
+            yield f"{obstacle[0].upper()}{obstacle[1:]}."
 
 
 def _files(recorded: Round) -> Iterator[str]:
+    """Yield a sentence that points to the round's files with more evidence."""
     folder = recorded.folder
     files = [name for name in (LOST_WRITES, WALL_EVENTS) if (folder / name).exists()]
     if any((folder / "logs" / f"{name}.log").exists() for name in victims_of(recorded)):

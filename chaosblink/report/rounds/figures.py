@@ -1,6 +1,8 @@
-"""Measures each round of a run once, and adds what explains its figures.
+"""Measures each round of a run once, and adds what explains its figures. The whole report is built from the result.
 
-A round's recordings are large, so only these figures and the round's outline (its settings and faults) stay in memory.
+A run has experiments, and each has rounds; a round is one injection of a fault. Its recordings (every operation and
+event) are large and are read from disk on demand. Only the figures and the round's outline, which is its settings and
+faults, stay in memory. The `journal` is the Chaos Toolkit's record of the round.
 """
 
 from __future__ import annotations
@@ -24,9 +26,12 @@ class RoundFigures(MeasuredRound):
     """A round's figures, and what the page tells about their causes."""
 
     hits: list[Hit] = field(default_factory=list)
+    """The stages of the failover at which the experiment ended its fault or added another."""
     course: Course = field(default_factory=Course)
+    """The moments of the failover."""
     evidence: Evidence = field(default_factory=Evidence)
     maintenance: Watched | None = None
+    """What the user's own command did, if it ran in place of a fault."""
 
     @property
     def name(self) -> str:
@@ -52,20 +57,21 @@ class ExperimentFigures:
 
 @dataclass(frozen=True, slots=True)
 class _MeasuredRounds(StoredRounds):
-    """Rounds that keep their figures once they were read, by their position."""
+    """Rounds that are measured while the judgement iterates over them, which saves reading them from disk again."""
 
-    found: dict[int, RoundFigures] = field(default_factory=dict)
+    by_position: dict[int, RoundFigures] = field(default_factory=dict)
 
     def __iter__(self) -> Iterator[Round]:
         for position, recorded in enumerate(StoredRounds.__iter__(self)):
             yield recorded
-            if position not in self.found:
-                with suppress(Exception):  # it must not stop the judgement, and `measure` raises it again
-                    self.found[position] = _without_recordings(figures(recorded))
+            if position not in self.by_position:
+                # An error must not stop the judgement. `measure` tries this round again, and then raises it.
+                with suppress(Exception):
+                    self.by_position[position] = _without_recordings(figures(recorded))
 
 
 def measured_in_passing(run: Run) -> Run:
-    """Return the same run, whose rounds `measure_run` need not read again once they were judged."""
+    """Return the same run, with rounds that keep their figures for `measure_run` once they have been judged."""
     experiments = [
         replace(each, rounds=_MeasuredRounds(each.rounds.places)) if isinstance(each.rounds, StoredRounds) else each
         for each in run.experiments
@@ -76,39 +82,45 @@ def measured_in_passing(run: Run) -> Run:
 def measure_run(run: Run) -> tuple[Run, list[ExperimentFigures]]:
     """Read every round once; return the run with the outlines of its rounds, and each experiment's figures."""
     experiments = [measure(experiment) for experiment in run.experiments if experiment.rounds]
-    outlines = [RunExperiment(each.name, [one.recorded for one in each.rounds]) for each in experiments]
+    outlines = [RunExperiment(each.name, [measured.recorded for measured in each.rounds]) for each in experiments]
     return replace(run, experiments=outlines), experiments
 
 
 def measure(experiment: RunExperiment) -> ExperimentFigures:
     """Return the figures of every round without its recordings, and the title and description that it ran with."""
     stored = experiment.rounds
-    known = stored.found if isinstance(stored, _MeasuredRounds) else {}
-    rounds = [known.get(at) or _without_recordings(figures(stored[at])) for at in range(len(stored))]
-    ran = [one.journal.get("experiment") or {} for one in rounds]
-    titles = [str(each["title"]) for each in ran if each.get("title")]
-    named = titles[0] if titles else title(experiment.name)
-    texts = [text for each in ran if (text := str(each.get("description") or "").strip()) not in ("", named)]
-    return ExperimentFigures(experiment.name, named, texts[0] if texts else "", rounds)
+    already_measured = stored.by_position if isinstance(stored, _MeasuredRounds) else {}
+    rounds = [
+        already_measured.get(position) or _without_recordings(figures(stored[position]))
+        for position in range(len(stored))
+    ]
+
+    definitions = [measured.journal.get("experiment") or {} for measured in rounds]
+    titles = [str(definition["title"]) for definition in definitions if definition.get("title")]
+    heading = titles[0] if titles else title(experiment.name)
+    descriptions = (str(definition.get("description") or "").strip() for definition in definitions)
+    description = next((text for text in descriptions if text not in ("", heading)), "")
+    return ExperimentFigures(experiment.name, heading, description, rounds)
 
 
-def _without_recordings(one: RoundFigures) -> RoundFigures:
-    journal = one.journal
-    if journal.get("status") == "completed":  # its steps only explain why a round stopped
-        ran = journal.get("experiment") or {}
-        journal = {"experiment": {key: ran.get(key) for key in ("title", "description")}}
-    return replace(one, recorded=one.recorded.outline(), journal=journal)
+def _without_recordings(measured: RoundFigures) -> RoundFigures:
+    """Drop the bulky parts of a measured round."""
+    journal = measured.journal
+    if journal.get("status") == "completed":  # the journal's steps are needed only to say why a round stopped
+        definition = journal.get("experiment") or {}
+        journal = {"experiment": {key: definition.get(key) for key in ("title", "description")}}
+    return replace(measured, recorded=measured.recorded.outline(), journal=journal)
 
 
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
     recorded, journal, missing = readable(recorded)
     measured = measured_round(recorded, journal, missing, class_of(recorded.led).kinds_of_writes)
-    way_back = course(recorded, measured.recovery)
+    failover = course(recorded, measured.recovery)
     return RoundFigures(
         **vars(measured),
         hits=hits(recorded),
-        course=way_back,
-        evidence=evidence(recorded, way_back),
+        course=failover,
+        evidence=evidence(recorded, failover),
         maintenance=watched(recorded),
     )

@@ -1,7 +1,10 @@
 """Says when a round's lost writes were acknowledged, and by which leader.
 
-That decides which cause the report may name. Writes that the victim acknowledged before it went down point to
-asynchronous replication. Writes that it acknowledged after its return point to two leaders.
+That decides which cause the report may name. Writes that the victim (the server that the fault hit) acknowledged before
+it went down point to asynchronous replication. Writes that it acknowledged after its return point to two leaders.
+
+A round is one injection of a fault, at `hit_at`; all moments are in ns. A store is one replicated database, and `Peers`
+holds its servers and their terms as leader. The user's applications count as stores whose names begin with OWN_PATH.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from math import inf
 from chaosblink.history import OWN_PATH, Operation, WallClock, store_of
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.leaders import Peers, peers
-from chaosblink.judgement.checkers.maintenance import facts
+from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.rounds.recovery import hit_stores
@@ -29,6 +32,7 @@ class Loss:
 
     store: str
     sentence: str
+    """How many were lost, and at which time of day they were acknowledged."""
     unreplicated: frozenset[str]
     """The components whose victim took most of these writes with it, so that their replication may be the cause."""
     story: str = ""
@@ -36,81 +40,129 @@ class Loss:
 
 
 def losses(recorded: Round) -> list[Loss]:
-    """Return the losses of a round that has a t0."""
-    lost = dict(_lost(recorded))
-    hit = {kind: peers(recorded, store) for store, kind in hit_stores(recorded).items()} if lost else {}
-    by_store = []
-    for store, writes in lost.items():
-        behind = {kind: group for kind, group in hit.items() if store == group.store or store.startswith(OWN_PATH)}
-        causes = [cause for group in behind.values() for cause in _other_causes(recorded, group, writes)]
-        blamed = (kind for kind, group in behind.items() if _went_with_victim(recorded, group, writes, lost))
-        story = " ".join([_story(recorded, store, writes), *causes])
-        by_store.append(Loss(store, " ".join([_when(recorded, store, writes), *causes]), frozenset(blamed), story))
-    return by_store
+    """Return a loss for each store that lacks acknowledged writes. The round's fault must have been recorded."""
+    lost_by_store = dict(_lost_writes(recorded))
+    if not lost_by_store:
+        return []
+    hit_components = {component: peers(recorded, store) for store, component in hit_stores(recorded).items()}
+    result = []
+    for store, writes in lost_by_store.items():
+        is_application = store.startswith(OWN_PATH)  # which may keep its data in any of the stores
+        other_causes: list[str] = []
+        unreplicated = set()
+        for component, group in hit_components.items():
+            if is_application or store == group.store:
+                other_causes += _other_causes(recorded, group, writes)
+                if _went_with_victim(recorded, group, writes, lost_by_store.get(group.store, [])):
+                    unreplicated.add(component)
+        result.append(
+            Loss(
+                store=store,
+                sentence=" ".join([_when(recorded, store, writes), *other_causes]),
+                unreplicated=frozenset(unreplicated),
+                story=" ".join([_story(recorded, store, writes), *other_causes]),
+            )
+        )
+    return result
 
 
-def _lost(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
+def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
+    """Yield each store whose leader lacked acknowledged writes in the final read, with those writes."""
     written = recorded.written
+    leader_reads = [read for read in recorded.final_reads if read.role in LEADERS]
     for store in sorted({read.store for read in recorded.final_reads}):
-        leaders = [read for read in recorded.final_reads if read.role in LEADERS]
-        if ids := {each for copy in durability(written, leaders, store) for each in copy.lost}:
-            yield store, [op for op in written if op.id in ids and store_of(op.path) == store]
+        if lost_ids := {write_id for copy in durability(written, leader_reads, store) for write_id in copy.lost}:
+            yield store, [op for op in written if op.id in lost_ids and store_of(op.path) == store]
 
 
 def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
     what = f"{counted(len(writes), 'write')} to {store.removeprefix(OWN_PATH)}"
     if not (clock := WallClock.of(recorded.settings)):
         return f"Lost: {what}."
-    first, last = (f"{clock.at(end(op.end for op in writes)):%H:%M:%S}" for end in (min, max))
-    return f"Lost: {what}, acknowledged {f'at {first}' if first == last else f'from {first} to {last}'}."
+    first = f"{clock.at(min(op.end for op in writes)):%H:%M:%S}"
+    last = f"{clock.at(max(op.end for op in writes)):%H:%M:%S}"
+    when = f"at {first}" if first == last else f"from {first} to {last}"
+    return f"Lost: {what}, acknowledged {when}."
 
 
 def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
+    """Say which servers acknowledged the lost writes, and when in relation to the fault."""
     group = peers(recorded, store)
-    servers = sorted({_server(group, op) for op in writes} - {""})
+    servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
     who = " and ".join(servers) or store.removeprefix(OWN_PATH)
-    first, last = ((end(op.end for op in writes) - recorded.hit_at) / 1e9 for end in (min, max))
-    if facts(recorded):
-        return f"{who} acknowledged the last one {abs(last):.0f} s {'before' if last < 0 else 'into'} the maintenance."
-    if abs(first) < 1 < last and servers and set(servers) <= set(victims_of(recorded)):
-        return f"{who} kept acknowledging writes for {last:.0f} s after the fault hit it."
-    if first < 0 and abs(last) < 0.1:
-        return f"{who} acknowledged them in the last {max(-first, 0.1):.1f} s before the fault."
-    start, end = (f"{abs(at):.1f} s {'before' if at < 0 else 'after'}" for at in (first, last))
-    return f"{who} acknowledged them {start if start == end else f'from {start} to {end}'} the fault."
+    first_s = (min(op.end for op in writes) - recorded.hit_at) / 1e9  # negative before the fault
+    last_s = (max(op.end for op in writes) - recorded.hit_at) / 1e9
+    if maintenance_facts(recorded):  # the user's own command ran in place of a fault
+        side = "before" if last_s < 0 else "into"
+        return f"{who} acknowledged the last one {abs(last_s):.0f} s {side} the maintenance."
+
+    from_the_fault_on = abs(first_s) < 1 and last_s > 1
+    only_by_victims = servers and set(servers) <= set(victims_of(recorded))
+    if from_the_fault_on and only_by_victims:
+        return f"{who} kept acknowledging writes for {last_s:.0f} s after the fault hit it."
+    up_to_the_fault = first_s < 0 and abs(last_s) < 0.1
+    if up_to_the_fault:
+        return f"{who} acknowledged them in the last {max(-first_s, 0.1):.1f} s before the fault."
+    start, end = (f"{abs(at):.1f} s {'before' if at < 0 else 'after'}" for at in (first_s, last_s))
+    when = start if start == end else f"from {start} to {end}"
+    return f"{who} acknowledged them {when} the fault."
 
 
 def _other_causes(recorded: Round, group: Peers, writes: list[Operation]) -> Iterator[str]:
     """Yield a sentence for the writes that were lost because the old leader came back."""
     if (old := group.leader_at(recorded.hit_at)) is None:
         return
-    start, end = _second_life(recorded, group)
-    if late := sum(start <= op.end <= end and _server(group, op) in ("", old.server) for op in writes):
+    start, end = _split_brain_after_return(recorded, group)
+    old_or_unknown = (old.server, "")
+    if late := sum(start <= op.end <= end and _acknowledged_by(group, op) in old_or_unknown for op in writes):
         yield f"{late:,} of them came after {old.server} had returned as a leader, beside its successor."
-    if {term.server for term in group.watched if group.lasts(term)} == {old.server}:
+    final_leaders = {term.server for term in group.watched if group.lasts(term)}
+    if final_leaders == {old.server}:
         for server in sorted(group.answers.keys() - {old.server}):
-            if count := sum(_server(group, op) == server for op in writes):
+            if count := sum(_acknowledged_by(group, op) == server for op in writes):
                 yield f"{server} acknowledged {count:,} of them, and then {old.server} took the lead back without them."
 
 
-def _second_life(recorded: Round, group: Peers) -> tuple[float, float]:
-    """Return the time (ns) in which a leader that was down may have led again beside its successor; `inf` if never."""
-    for both in group.at_once:
-        answers = group.answers[both.old]
-        down = [each.at for each in answers if each.data.get("down") and recorded.hit_at < each.at < both.start]
-        if down:
-            return down[-1], both.start + both.ms * 1e6 + _NEAR_NS
+def _split_brain_after_return(recorded: Round, group: Peers) -> tuple[float, float]:
+    """Return from when to when a leader that had been down may have led beside its successor; `inf` if never.
+
+    It begins when we last saw that leader down, because it may have taken writes before we saw it lead again.
+    """
+    for overlap in group.at_once:
+        old_leaders_roles = group.answers[overlap.old]
+        seen_down = [
+            event.at
+            for event in old_leaders_roles
+            if event.data.get("down") and recorded.hit_at < event.at < overlap.start
+        ]
+        if seen_down:
+            overlap_end = overlap.start + overlap.ms * 1e6
+            return seen_down[-1], overlap_end + _NEAR_NS
     return inf, inf
 
 
-def _server(group: Peers, op: Operation) -> str:
-    """Return the name of the server that acknowledged a write; empty if that is not known."""
+def _acknowledged_by(group: Peers, op: Operation) -> str:
+    """Return the name of the server that acknowledged a write; empty if that is not known.
+
+    An operation has either the server's name, or the identity by which the server calls itself.
+    """
     return op.server if op.server in group.answers else group.named.get(op.server, "")
 
 
-def _went_with_victim(recorded: Round, group: Peers, writes: list[Operation], lost: dict[str, list[Operation]]) -> bool:
-    """Return whether most of these writes are, or coincide with, lost writes that a victim acknowledged in its term."""
-    returned, victims = _second_life(recorded, group)[0], ("", *victims_of(recorded))
-    own = [op.end for op in lost.get(group.store, ()) if op.end < returned and _server(group, op) in victims]
-    start, end = min(own, default=inf) - _NEAR_NS, max(own, default=-inf) + _NEAR_NS
-    return 2 * sum(start <= op.end <= end and _server(group, op) in victims for op in writes) > len(writes)
+def _went_with_victim(recorded: Round, group: Peers, writes: list[Operation], store_lost: list[Operation]) -> bool:
+    """Return whether most of `writes` were lost because a victim went down before it had replicated them.
+
+    `store_lost` are the writes that the store of `group` lost. They are the same as `writes`, unless those are an
+    application's, which can be tied to the store's loss only by their time.
+    """
+    returned_at, _ = _split_brain_after_return(recorded, group)
+    victim_or_unknown = (*victims_of(recorded), "")
+    unreplicated_at = [
+        op.end for op in store_lost if op.end < returned_at and _acknowledged_by(group, op) in victim_or_unknown
+    ]
+    if not unreplicated_at:
+        return False
+    start = min(unreplicated_at) - _NEAR_NS
+    end = max(unreplicated_at) + _NEAR_NS
+    matching = sum(start <= op.end <= end and _acknowledged_by(group, op) in victim_or_unknown for op in writes)
+    return matching > len(writes) / 2

@@ -1,6 +1,10 @@
-"""Lists the outages behind a fault's row on the first page: one for each service and round, with its limit.
+"""Lists the outages behind a fault's row on the report's first page: one for each service and round, with its limit.
 
-The services are writes, logins and the user's own applications. The first page shows each one's worst round.
+The services are writes, logins and the user's own applications. A round is one injection of the fault. An outage
+consists of interruptions (`spans`), and the first page shows each service's worst round.
+
+A promise sets the limit (`bound`, in ms), and its checker says what that applies to: each interruption (EACH), the time
+after the fault's end (AFTER_HEAL), the time after each wave of faults (LOGINS_AFTER_WAVE), or else their sum.
 """
 
 from __future__ import annotations
@@ -46,18 +50,20 @@ class ServiceOutage:
 
     @property
     def _limited_spans(self) -> Spans:
+        """The interruptions that can break the limit."""
         spans = self.outage.spans
         return [_longest(spans)] if spans and self.promised.checker == EACH else spans
 
     @property
     def stages_ms(self) -> list[float]:
-        """When a staged experiment ended its fault, or added another."""
+        """When the experiment ended its fault or added another, if it does so at a stage of the failover."""
         return [hit.ms for hit in self.round.hits if hit.ms is not None]
 
     @property
     def sentence(self) -> str:
         """The words beside its bar, such as `round 02, logins: 4.8 s (limit 12 s)`."""
-        bound, after = self.promised.bound, AFTER.get(self.promised.checker, "")
+        bound = self.promised.bound
+        after = AFTER.get(self.promised.checker, "")
         limit = f" (limit {seconds(bound)}{after})" if bound else ""
         return f"{self.round.name}, {self.service}: {figure(self.outage)}{', late' if self.is_late else ''}{limit}"
 
@@ -67,10 +73,10 @@ def service_outages(impact: Impact[RoundFigures], rounds: Sequence[RoundFigures]
     services = {"writes": impact.writes.time, "logins": impact.logins.time}
     services |= {f"path {store_of(each.path).removeprefix(OWN_PATH)}": each.time for each in impact.applications}
     return [
-        ServiceOutage(name, one, time.by_round[one.recorded.number], time)
-        for one in rounds
+        ServiceOutage(name, figures, time.by_round[figures.recorded.number], time)
+        for figures in rounds
         for name, time in services.items()
-        if one.recorded.number in time.by_round
+        if figures.recorded.number in time.by_round
     ]
 
 
@@ -89,11 +95,14 @@ def limit_at_ms(checker: str, bound: float | None, spans: Spans, recorded: Round
         return None if recorded.reverted is None else (recorded.reverted - recorded.hit_at) / 1e6 + bound
     if checker == EACH:
         return bound + (_longest(spans)[0] if spans else 0)
-    for start, end in spans[:-1]:  # the time between interruptions does not count
-        if bound < end - start:
-            return start + bound
-        bound -= end - start
-    return bound + (spans[-1][0] if spans else 0)
+    # The bound is for the sum of the interruptions, so the time between them does not use it up.
+    remaining_ms = bound
+    for start, end in spans[:-1]:
+        if remaining_ms < end - start:
+            return start + remaining_ms
+        remaining_ms -= end - start
+    last_start = spans[-1][0] if spans else 0
+    return last_start + remaining_ms
 
 
 def _longest(spans: Spans) -> tuple[float, float]:

@@ -1,7 +1,11 @@
 """Gathers the moments that can explain a round's outage: which server took over and when, and when the fault ended.
 
-`diagnosis.explanation` divides the outage at these moments. A stock client is a client library with its usual
-settings, and the `fresh` prober opens a new connection for each write.
+The report's diagnosis divides the outage at these moments. A round is one injection of a fault, at `hit_at` (ns), and
+victims are the servers that it hit. A store is one replicated database, and a component is a product under test.
+`recorded.led` is the component whose leader the fault may change.
+
+A path is one measuring client. The `fresh` one opens a new connection for each write, and the DIRECT one bypasses any
+proxy. A stock client is a client library with its default settings; its operations are in `recorded.applications`.
 """
 
 from __future__ import annotations
@@ -30,19 +34,28 @@ class Course:
     """What the recording shows about the way back to writes, in ms after the fault; None if it did not happen."""
 
     faults: int = 0
+    """How many faults the round injected."""
     planned: bool = False
+    """Whether the leader was asked to hand over."""
     sudden: bool = False
+    """Whether the leader had no time to hand over."""
     leader_was_hit: bool = False
     restarted: bool = False
+    """Whether the old leader led again, in place of a failover."""
     leader_ms: float | None = None
+    """When a server first said that it leads."""
     accepted_ms: float | None = None
     """The new leader's first acknowledgement, if it had refused or delayed writes until then."""
     followed_ms: float | None = None
     """From then on, new connections through the service succeeded."""
     undone_ms: float | None = None
+    """When we ended the fault."""
     slowest_stock_client: tuple[str, float] = ("", 0.0)
+    """Its name, and the ms of its outage."""
     waits: tuple[Wait, ...] = ()
+    """The delays that follow from the servers' settings, such as a failure detector's timeout."""
     fault: str = ""
+    """The name of the first fault."""
     held: bool = False
     """Whether the fault was to last until the clients were served."""
     leader: str = ""
@@ -51,48 +64,61 @@ class Course:
     store: str = ""
     """The store that all this is about."""
     traits: Traits = field(default_factory=Traits)
-    """Those of the first fault."""
+    """How the first fault affects a server, such as whether it hangs."""
 
 
 def course(recorded: Round, stages: Recovery | None) -> Course:
-    """Return the course of a round that has these stages."""
+    """Return the course of a round. `stages` are the steps of its recovery, as `recovery_of` times them."""
     if stages is None:
         return Course()
-    if recorded.led == SERVERS and len(hit := _led_by_victims(recorded)) == 1:
-        aimed = replace(recorded, settings=recorded.settings | {"led": hit[0]})
-        return course(aimed, recovery_of(aimed))
-    t0, faults, leader = recorded.hit_at, recorded.faults("bitten"), stages.stage("new leader")
-    fault, old = str(faults[0].data.get("fault")), peers(recorded).leader_at(t0)
-    visible, undone = ENDPOINT not in recorded.proof, recorded.undone_at or recorded.reverted
-    fresh = recorded.clients.get(f"{recorded.store}/fresh")
-    stock = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
-    clients = recorded.clients | {each.path: each for each in unused(recorded.applications)}
-    waited = [(kind_of(path), _ended_ms(outage_of(clients[path], t0))) for path in sorted(stock)]
-    followed_ms = _followed_ms(outage_of(fresh, t0)) if fresh else None
-    try:
-        waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])
-    except msgspec.ValidationError:
-        waits = ()
-    traits = traits_of(faults[0])
+    # A fault for any server names no store. If it hit exactly one leader, follow the failover of that one's component.
+    if recorded.led == SERVERS and len(components := _led_by_victims(recorded)) == 1:
+        narrowed = replace(recorded, settings=recorded.settings | {"led": components[0]})
+        return course(narrowed, recovery_of(narrowed))
+
+    injected = recorded.faults("bitten")  # the events that prove that a fault took effect
+    traits = traits_of(injected[0])
+    old_leader = peers(recorded).leader_at(recorded.hit_at)
+    new_leader = stages.stage("new leader")
+    sees_servers = ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
+    undone_at = recorded.undone_at or recorded.reverted
     return Course(
-        faults=len(faults),
+        faults=len(injected),
         planned=traits.planned,
         sudden=traits.sudden,
-        leader_was_hit=visible and old is not None and old.server in victims_of(recorded),
-        restarted=old is not None and old.server == leader.who,
-        leader_ms=leader.ms if visible else None,
-        accepted_ms=_accepted_ms(recorded, leader),
-        followed_ms=stages.stage("proxy follows").ms if followed_ms == 0 else followed_ms,
-        undone_ms=None if undone is None else ms_after(undone, t0),
-        slowest_stock_client=max(waited, key=lambda each: each[1], default=("", 0.0)),
-        waits=tuple(wait for wait in waits if wait.component in ("", recorded.led)),
-        fault=fault,
+        leader_was_hit=sees_servers and old_leader is not None and old_leader.server in victims_of(recorded),
+        restarted=old_leader is not None and old_leader.server == new_leader.who,
+        leader_ms=new_leader.ms if sees_servers else None,
+        accepted_ms=_accepted_ms(recorded, new_leader),
+        followed_ms=_followed_ms(recorded, stages),
+        undone_ms=None if undone_at is None else ms_after(undone_at, recorded.hit_at),
+        slowest_stock_client=_slowest_stock_client(recorded),
+        waits=_waits(recorded),
+        fault=str(injected[0].data.get("fault")),
         held=recorded.undone_at is not None,
-        leader=leader.who,
+        leader=new_leader.who,
         component=recorded.led,
         store=recorded.store,
         traits=traits,
     )
+
+
+def _waits(recorded: Round) -> tuple[Wait, ...]:
+    """Return the recorded waits that apply to the component that failed over; none if they cannot be read."""
+    try:
+        waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])
+    except msgspec.ValidationError:
+        return ()
+    return tuple(wait for wait in waits if wait.component in ("", recorded.led))
+
+
+def _slowest_stock_client(recorded: Round) -> tuple[str, float]:
+    """Return the name of the store's stock client that needed longest to recover, and its ms."""
+    paths = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
+    # `recorded.clients` lacks the libraries that the user's applications do not use.
+    clients = recorded.clients | {client.path: client for client in unused(recorded.applications)}
+    outages = [(kind_of(path), _ended_ms(outage_of(clients[path], recorded.hit_at))) for path in sorted(paths)]
+    return max(outages, key=lambda name_and_ms: name_and_ms[1], default=("", 0.0))
 
 
 def _ended_ms(outage: Outage) -> float:
@@ -100,9 +126,16 @@ def _ended_ms(outage: Outage) -> float:
     return outage.ms if outage.failures.recovered else 0.0
 
 
-def _followed_ms(fresh: Outage) -> float | None:
-    """Return when the first interruption of new connections ended; 0 without any, None if they never recovered."""
-    return next((end for _, end in fresh.spans), 0.0) if fresh.failures.recovered else None
+def _followed_ms(recorded: Round, stages: Recovery) -> float | None:
+    """Return when new connections worked again; None if they never did, or were not tried."""
+    if not (fresh := recorded.clients.get(f"{recorded.store}/fresh")):
+        return None
+    outage = outage_of(fresh, recorded.hit_at)
+    if not outage.failures.recovered:
+        return None
+    first_interruption_end = next((end for _, end in outage.spans), 0.0)
+    # Without an interruption, take the first success under the new leader.
+    return first_interruption_end or stages.stage("proxy follows").ms
 
 
 def hit_stores(recorded: Round) -> dict[str, str]:
@@ -117,18 +150,27 @@ def hit_stores(recorded: Round) -> dict[str, str]:
 def _led_by_victims(recorded: Round) -> list[str]:
     """Return the components whose leader the fault has hit."""
     victims = victims_of(recorded)
-    before = {instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at}
-    return [str(event.data["component"]) for name, event in before.items() if name in victims and leads(event)]
+    last_roles = {
+        instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at
+    }
+    return [str(event.data["component"]) for name, event in last_roles.items() if name in victims and leads(event)]
 
 
 def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
-    """Return the new leader's first acknowledgement, if it was late and a client shows that the leader is why."""
+    """Return when the new leader first acknowledged a write, if that was late and the leader itself was the cause.
+
+    Otherwise the clients may simply not have reached it yet, which is the proxy's delay.
+    """
     if leader.ms is None:
         return None
-    brief, led_at = BRIEF_MS * 1e6, recorded.hit_at + leader.ms * 1e6
+    brief_ns = BRIEF_MS * 1e6
+    led_at = recorded.hit_at + leader.ms * 1e6
     answered = [op for op in recorded.written if op.server == leader.who and op.end > led_at]
-    first = min((op.end for op in answered if op.outcome == "ok"), default=0)
-    refused = any(op.outcome == "fail" and first - brief <= op.end <= first for op in answered)
+    first_ack = min((op.end for op in answered if op.outcome == "ok"), default=0)
+    if first_ack - led_at < brief_ns:
+        return None
+    # The leader is the cause if it still refused writes just before, or kept a direct write waiting until then.
+    refused = any(op.outcome == "fail" and first_ack - brief_ns <= op.end <= first_ack for op in answered)
     direct = [op for op in answered if op.outcome == "ok" and kind_of(op.path) == DIRECT]
-    delayed = any(op.start <= first - brief and op.end <= first + brief / 2 for op in direct)
-    return ms_after(first, recorded.hit_at) if first - led_at >= brief and (refused or delayed) else None
+    kept_waiting = any(op.start <= first_ack - brief_ns and op.end <= first_ack + brief_ns / 2 for op in direct)
+    return ms_after(first_ack, recorded.hit_at) if refused or kept_waiting else None

@@ -1,6 +1,7 @@
 """Reads at which stage of a failover each round of a staged experiment hit, and words that for the report.
 
 A staged experiment injects a fault, waits for a stage such as the promotion, and then ends that fault or adds another.
+It records that as a `stage` event. A round is one repetition of the experiment, and `t0` is its first fault (ns).
 """
 
 from __future__ import annotations
@@ -29,10 +30,14 @@ class Hit:
     stage: str
     ms: float | None
     instance: str
+    """The server on which the stage was seen."""
     evidence: str
     then: str
+    """`revert`, or the name of the second fault."""
     victims: list[str]
+    """The servers that the action hit."""
     reaction_ms: float | None
+    """How long the action took from the moment at which it was due."""
 
     @property
     def moment(self) -> str:
@@ -50,7 +55,8 @@ def hits(recorded: Round) -> list[Hit]:
     stages = []
     for event in sorted((each for each in recorded.events if each.kind == "stage"), key=lambda each: each.at):
         texts = {name: str(event.data.get(name) or "") for name in ("stage", "instance", "evidence", "then")}
-        victims, reaction = event.data.get("victims"), event.data.get("reaction_ms")
+        victims = event.data.get("victims")
+        reaction = event.data.get("reaction_ms")
         stages.append(
             Hit(
                 ms=None if recorded.t0 is None else (event.at - recorded.t0) / 1e6,
@@ -64,9 +70,8 @@ def hits(recorded: Round) -> list[Hit]:
 
 def sentences(rounds: Sequence[Sequence[Hit]]) -> list[str]:
     """Say what happened at which stage, and in how many of the rounds."""
-    seen = Counter(
-        sentence
-        for each in rounds
-        for sentence in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in each)
-    )
+    seen = Counter[str]()
+    for round_hits in rounds:
+        for sentence in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in round_hits):
+            seen[sentence] += 1
     return [f"{sentence}, {in_rounds(count, len(rounds))}." for sentence, count in seen.items()]

@@ -1,6 +1,9 @@
 """Finds the logins that failed just after a server had returned or left, and words that as their likely cause.
 
-The servers' changes come from the observer's `role` events. Times are in ns, and `t0` is the moment of the fault.
+The report uses it to explain failed logins that no failover accounts for. Two clients log in: a prober at a fixed
+interval, and Locust as background load. The servers' changes come from `role` events, which our observer records by
+polling each server; an empty role means that it did not answer. Victims are the servers that the fault hit. Times are
+in ns, and `t0` and `hit_at` are the moment of the fault.
 """
 
 from __future__ import annotations
@@ -25,8 +28,10 @@ _SOON_NS = 2_000_000_000
 """A login that begins within this time after a server's change may have suffered from it."""
 _UNDER_WAY_NS = 1_000_000_000
 """A login that began more than this time before a change was already stuck."""
-_UNSURE_NS = 200_000_000
+_OBSERVER_LAG_NS = 200_000_000
 """The observer may see a change this much later than a proxy does."""
+_MAX_CAUSES = 2
+"""The most changes that are named as causes."""
 _RETURNED, _JOINED, _LEFT, _TOLD = "returned", "joined", "left", "was told to leave"
 _FOR_ARRIVAL = (
     "Check that a server gets requests only once it can serve all of them: its health check may pass too early."
@@ -37,6 +42,8 @@ _FOR_DEPARTURE = (
 
 
 class _Change(NamedTuple):
+    """A server that arrived or left. `verb` is _RETURNED, _JOINED, _LEFT or _TOLD."""
+
     at: int
     server: str
     verb: str
@@ -53,88 +60,123 @@ class FailedLogins:
 
 
 def failed_logins(recorded: Round) -> FailedLogins | None:
-    """Return the failures of the prober and of Locust, except those in flight; None if there were none.
-
-    Changes are named only if they come before most of the failures, or before the last one.
-    """
-    t0, changes = recorded.hit_at, sorted(_in_service(recorded))
-    failed, after = list[Operation](), dict[_Change, list[Operation]]()
-    for client in recorded.users_of(PATH):
-        unexcused = {id(op) for op in logins(recorded, client.path).failed if op.end > t0}
-        for series in by_outcome(client.operations):
-            failed += (own := [op for op in series if id(op) in unexcused])
-            if own and (change := next((each for each in reversed(changes) if _follows(series[0], each)), None)):
-                after.setdefault(change, []).extend(op for op in own if _follows(op, change))
+    """Return the logins that failed after the fault, except those in flight when it hit; None if there were none."""
+    t0 = recorded.hit_at
+    failed, by_change = _failures_by_change(recorded)
     if not failed:
         return None
-    explained, last = [op for each in after.values() for op in each], max(failed, key=lambda op: op.start)
-    if 2 * len(explained) < len(failed) and last not in explained:
-        after = {}
-    most = sorted((each for each in after if after[each]), key=lambda each: -len(after[each]))[:2]
-    steps = (_FOR_ARRIVAL if each.verb in (_RETURNED, _JOINED) else _FOR_DEPARTURE for each in most)
+
+    # Name the changes only if they explain at least half of the failures, or the last one.
+    explained = [op for operations in by_change.values() for op in operations]
+    last = max(failed, key=lambda op: op.start)
+    causes = []
+    if len(explained) >= len(failed) / 2 or last in explained:
+        with_failures = [change for change, operations in by_change.items() if operations]
+        causes = sorted(with_failures, key=lambda change: -len(by_change[change]))[:_MAX_CAUSES]
+    steps = (_FOR_ARRIVAL if change.verb in (_RETURNED, _JOINED) else _FOR_DEPARTURE for change in causes)
     return FailedLogins(
-        (min(op.start for op in failed) - t0) / 1e6,
-        (max(op.end for op in failed) - t0) / 1e6,
-        [_sentence(each, after[each], t0) for each in sorted(most)],
-        " ".join(dict.fromkeys(steps)),
+        start_ms=(min(op.start for op in failed) - t0) / 1e6,
+        end_ms=(max(op.end for op in failed) - t0) / 1e6,
+        causes=[_sentence(change, by_change[change], t0) for change in sorted(causes)],
+        next_step=" ".join(dict.fromkeys(steps)),
     )
 
 
-def _in_service(recorded: Round) -> Iterator[_Change]:
+def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_Change, list[Operation]]]:
+    """Return all failed logins, and for each change those that it may have caused.
+
+    An unbroken series of failures belongs to the latest change that its first failure closely follows.
+    """
+    latest_first = sorted(_changes_while_served(recorded), reverse=True)
+    failed: list[Operation] = []
+    by_change: dict[_Change, list[Operation]] = {}
+    for client in recorded.users_of(PATH):
+        counted_ids = {id(op) for op in logins(recorded, client.path).failed if op.end > recorded.hit_at}
+        for series in by_outcome(client.operations):
+            if not (failures := [op for op in series if id(op) in counted_ids]):
+                continue
+            failed += failures
+            if change := next((change for change in latest_first if _follows(series[0], change)), None):
+                by_change.setdefault(change, []).extend(op for op in failures if _follows(op, change))
+    return failed, by_change
+
+
+def _changes_while_served(recorded: Round) -> Iterator[_Change]:
     """Yield the changes at which logins worked. A server that returns in the middle of an outage has not caused it."""
-    t0, prober = recorded.hit_at, recorded.users_of(PATH)[0]
-    spans = [(t0 + start * 1e6, t0 + end * 1e6) for start, end in outage_of(prober, t0).failures.spans]
-    ends = [op.end for op in prober.operations if op.outcome != "ok"]
-    # What restarts during a failover, such as a proxy, is part of that failover.
-    is_failover = spans and spans[0][0] <= t0 + _SOON_NS and any(_led(recorded, each) for each in victims_of(recorded))
+    t0 = recorded.hit_at
+    prober = recorded.users_of(PATH)[0]
+    outages = [(t0 + start_ms * 1e6, t0 + end_ms * 1e6) for start_ms, end_ms in outage_of(prober, t0).failures.spans]
+    failure_times = [op.end for op in prober.operations if op.outcome != "ok"]
+
+    failover_end = None
+    if outages:
+        first_start, first_end = outages[0]
+        if first_start <= t0 + _SOON_NS and any(_was_leader(recorded, victim) for victim in victims_of(recorded)):
+            failover_end = first_end
     for change in _changes(recorded):
-        if is_failover and change.at < spans[0][1]:
+        # What restarts during a failover, such as a proxy, is part of that failover.
+        if failover_end is not None and change.at < failover_end:
             continue
-        begun = (start for start, end in spans if start < change.at < end)
-        if not any(start < at < change.at - _UNSURE_NS for start in begun for at in ends):
+        ongoing_since = (start for start, end in outages if start < change.at < end)
+        already_failing = any(
+            start < at < change.at - _OBSERVER_LAG_NS for start in ongoing_since for at in failure_times
+        )
+        if not already_failing:
             yield change
 
 
 def _follows(op: Operation, change: _Change) -> bool:
-    return op.end >= change.at - _UNSURE_NS and -_UNDER_WAY_NS <= op.start - change.at <= _SOON_NS
+    """Return whether a login was close enough to a change to have suffered from it."""
+    return op.end >= change.at - _OBSERVER_LAG_NS and -_UNDER_WAY_NS <= op.start - change.at <= _SOON_NS
 
 
 def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
+    """Say how many logins failed how soon after a change."""
     kinds = Counter("background request" if op.path == LOCUST else "login" for op in failed)
     what = " and ".join(counted(count, kind) for kind, count in kinds.items())
-    within = seconds(max(_UNSURE_NS, *(op.end - change.at for op in failed)) / 1e6)
-    when = f", {seconds((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _UNSURE_NS else ""
+    within = seconds(max(_OBSERVER_LAG_NS, *(op.end - change.at for op in failed)) / 1e6)
+    when = f", {seconds((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _OBSERVER_LAG_NS else ""
     return f"{what} failed within {within} after {change.server} {change.verb}{when}."
 
 
 def _changes(recorded: Round) -> Iterator[_Change]:
     """Yield each server's departures and returns. A leader's departure is left out: the failover explains that."""
-    answers: dict[str, list[Event]] = {}
+    roles_by_server: dict[str, list[Event]] = {}
     for event in (each for each in recorded.events if each.kind == "role"):
-        answers.setdefault(str(event.data.get("instance")), []).append(event)
-    t0, victims, removes = recorded.hit_at, victims_of(recorded), traits_of(recorded.faults("bitten")[0]).removes
-    for server, events in answers.items():
+        roles_by_server.setdefault(str(event.data.get("instance")), []).append(event)
+    t0 = recorded.hit_at
+    victims = victims_of(recorded)
+    for server, events in roles_by_server.items():
         yield from (each for each in _observed(server, events, t0, server in victims) if each.at >= t0)
-    for server in victims if removes else ():
-        if not _led(recorded, server):
+
+    # If the fault takes its victims away, we know when they left. Kubernetes tells a pod before it removes it.
+    removes = traits_of(recorded.faults("bitten")[0]).removes
+    if not removes:
+        return
+    for server in victims:
+        if not _was_leader(recorded, server):
             yield _Change(t0, server, _TOLD if removes == "pod" else _LEFT)
-        if server not in answers and recorded.reverted:  # the observer does not ask every kind of server
+        if server not in roles_by_server and recorded.reverted:  # the observer does not ask every kind of server
             yield _Change(recorded.reverted, server, _RETURNED)
 
 
-def _led(recorded: Round, server: str) -> bool:
+def _was_leader(recorded: Round, server: str) -> bool:
+    """Return whether a server was a leader at some time before the fault."""
     before = (each.data for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at)
     return any(each.get("instance") == server and each.get("role") in LEADING for each in before)
 
 
 def _observed(server: str, events: list[Event], t0: int, is_victim: bool) -> Iterator[_Change]:
     """Yield the changes in a server's answers. A bystander that only answers late has not left."""
-    role, arrival = "", _JOINED if events[0].at > t0 and not is_victim else _RETURNED
+    is_new_server = events[0].at > t0 and not is_victim
+    arrival = _JOINED if is_new_server else _RETURNED
+    role = ""  # empty while the server is away
     for event in events:
-        if now := event.data.get("role"):
+        if reported_role := event.data.get("role"):
             if not role:
                 yield _Change(event.at, server, arrival)
-            role, arrival = now, _RETURNED
+            role = reported_role
+            arrival = _RETURNED
         elif role and (event.data.get("down") or (is_victim and event.at > t0)):
             if role not in LEADING:
                 yield _Change(event.at, server, _LEFT)
