@@ -1,6 +1,6 @@
 title: An identity node is killed
 description: >-
-  SIGKILL for one of the identity nodes, drawn by the seed. The progress of each login is in the database, so the other
+  SIGKILL for one of the identity nodes, chosen at random. The progress of each login is in the database, so the other
   node can take over at any step; the edge must stop sending requests to the dead node. Only requests that the dead node
   had already received may fail. The node then restarts, reads its secrets from Vault and serves again.
 tags: [identity, zitadel, edge, kill, default, one-component, heals-itself]

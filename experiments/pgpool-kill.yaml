@@ -1,6 +1,6 @@
 title: A PgPool is killed
 description: >-
-  SIGKILL for every process of one of the two PgPools, drawn by the seed; it stays down for 10 s. Its clients lose their
+  SIGKILL for every process of one of the two PgPools, chosen at random; it stays down for 10 s. Its clients lose their
   connections; the edge sends new ones to the other PgPool at once, which is safe because a refused connection has
   carried no data. Clients reach the primary again without any restart. The killed PgPool then restarts, finds the
   primary, and is used again.

@@ -1,6 +1,6 @@
 title: A Postfix server is killed
 description: >-
-  SIGKILL for every process of one of the two Postfix servers, drawn by the seed; it stays down for 5 s. The fronts send
+  SIGKILL for every process of one of the two Postfix servers, chosen at random; it stays down for 5 s. The fronts send
   new mail to the other. Mail that the dead one had acknowledged is in its queue, and is delivered after its restart.
 tags: [postfix, dovecot, kill, with-mail]
 extensions: [{name: chaosblink, method: kill, round_takes_s: 75}]

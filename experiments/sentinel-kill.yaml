@@ -1,6 +1,6 @@
 title: A Sentinel is killed
 description: >-
-  SIGKILL for one of the three Sentinels, drawn by the seed; it stays down for 10 s (a supervisor would restart it
+  SIGKILL for one of the three Sentinels, chosen at random; it stays down for 10 s (a supervisor would restart it
   within 0.1 s, too fast for any client to notice). The other two are a majority. No client may notice and no master may
   change. The Sentinel must remember its masters and peers after its restart, and the others must recognise it.
 tags: [sentinel, redis, kill, one-component, leader-untouched]

@@ -1,6 +1,6 @@
 title: A Vault standby is killed
 description: >-
-  SIGKILL for every process of one standby, drawn by the seed; it stays down for 10 s. The leader and the other standby
+  SIGKILL for every process of one standby, chosen at random; it stays down for 10 s. The leader and the other standby
   are a majority: no write may fail and the leader may not change. The standby then restarts, unseals itself and votes
   again without help.
 tags: [vault, raft, kill, one-component, leader-untouched, held-then-undone]

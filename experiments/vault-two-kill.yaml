@@ -1,6 +1,6 @@
 title: Two of three Vault nodes are killed at once
 description: >-
-  SIGKILL for two of the three nodes at once, drawn by the seed; they stay down for 10 s, as when their machines are
+  SIGKILL for two of the three nodes at once, chosen at random; they stay down for 10 s, as when their machines are
   gone. The remaining node is no majority, whether it led or not, and must not acknowledge any write. The two then
   restart and unseal themselves, a leader is elected, and every write acknowledged before is there.
 tags: [vault, raft, kill, one-component, leader-goes-once, held-then-undone]

@@ -1,6 +1,6 @@
 title: A webmail server is killed
 description: >-
-  SIGKILL for one of the two webmails, drawn by the seed; it stays down for 5 s. The fronts then use the other one, both
+  SIGKILL for one of the two webmails, chosen at random; it stays down for 5 s. The fronts then use the other one, both
   for pages and to check who may send mail. Sessions are in Redis, so users stay logged in.
 tags: [webmail, dovecot, kill, with-mail]
 extensions: [{name: chaosblink, method: kill, round_takes_s: 75}]

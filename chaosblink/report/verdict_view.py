@@ -22,11 +22,18 @@ from chaosblink.report.wording import (
 
 _HEADINGS = {
     "": "The run itself",
-    "bystanders": "Stores that were not attacked",
+    "bystanders": "Stores that the fault did not hit",
+    "conformance: bounds": "Conformance: the longest outages that the settings allow",
     "tests": "Tests",
     "clients": "The measurement itself",
 }
 """The headings of the folds that belong to no component."""
+_PLAIN_UNITS = {
+    "unproven victims": "servers without proof",
+    "things left": "leftovers",
+    "% of due operations not issued": "% of planned requests not sent",
+}
+"""Plainer words for some units. The units themselves must stay, because runs are compared by them."""
 _MARGIN = 1.04
 """A scale reaches this far beyond its highest mark."""
 
@@ -109,7 +116,7 @@ def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:
         id=anchor(experiment, verdict.promise or "none"),
         fault=titles.get(experiment) or title(experiment),
         anchor=anchor(experiment) if experiment in titles else "",
-        bound=amount(verdict.bound, verdict.unit),
+        bound=_bound(verdict),
         median=amount(measured.median),
         worst=amount(measured.max),
         why=_why(verdict),
@@ -118,6 +125,13 @@ def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:
         scale=scale(verdict),
         rounds=", ".join(map(amount, measured.rounds)) or NO_FIGURE,
     )
+
+
+def _bound(verdict: Verdict) -> str:
+    """Return the promise's limit with its unit."""
+    if verdict.bound == 1 and verdict.unit == "leader changes":
+        return "1 leader change"
+    return amount(verdict.bound, _PLAIN_UNITS.get(verdict.unit, verdict.unit))
 
 
 def _why(verdict: Verdict) -> str:

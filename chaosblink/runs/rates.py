@@ -163,7 +163,7 @@ class Rates:
     def summary(self) -> str:
         """The rates and the reasons for them, for the terminal and the report."""
         parts = [f"{_per_second(rate)} {_operations(path)}" for path, rate in self.paths.items()]
-        load = f"The load each second is {', '.join(parts)}" if parts else "No path opens new connections"
+        load = f"Each second, we make {', '.join(parts)}" if parts else "No path opens new connections"
         if self.arriving:
             load += f"; Locust sends {round(self.arriving, 1):g} requests, and retries a failed login {RETRIES} times"
         elif LOGIN in self.paths:
@@ -313,7 +313,9 @@ def _settings_key(path: str) -> str:
 
 
 def _operations(path: str) -> str:
-    return _settings_key(path) if path == LOGIN else f"{_settings_key(path)} to {store_of(path)}"
+    if path == LOGIN:
+        return "logins"
+    return f"{'new connections' if kind_of(path) == 'fresh' else 'requests'} to {store_of(path)}"
 
 
 def _per_second(rate: Rate) -> str:

@@ -1,6 +1,6 @@
 name: ${server}-kill
 event: ${the_server} is killed
-description: SIGKILL for every process of the server at once. Its kernel lives on, and resets the connections.
+description: SIGKILL for every process of the server at once. Its machine stays up, and resets the connections.
 hits: [leader, follower, server]
 not_for: [identity]
 tags: [kill, one-component]

@@ -1,6 +1,6 @@
 name: ${component}-two-kill
 event: two ${title} servers are killed at once
-description: SIGKILL for two servers at once, drawn by the seed. They stay down for a while.
+description: SIGKILL for two servers at once, chosen at random. They stay down for a while.
 ends: after-a-while
 steps:
   - name: kill two servers

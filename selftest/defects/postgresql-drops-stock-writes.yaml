@@ -7,6 +7,6 @@ command: |
     CREATE TRIGGER forget AFTER INSERT ON chaos_ops FOR EACH ROW WHEN (NEW.id LIKE 'stock-0%') EXECUTE FUNCTION forget()"
 experiment: postgresql-standby-kill
 breaks: nothing-acknowledged-is-lost
-because: \(primary\). \d+ lost \(on the clients' way\)
+because: \(primary\). \d+ lost \(written through the service\)
 rounds: 2
 ci: fault

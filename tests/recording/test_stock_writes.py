@@ -35,7 +35,7 @@ def judged(folder, writes, stock_reads):
 def test_a_lost_write_of_a_stock_client_breaks_the_promise(tmp_path):
     found = judged(tmp_path, [stock("stock-a"), stock("stock-b")], reads("stock-a"))
     assert (found.verdict, found.measured) == ("fail", 1)
-    assert "db-0 (primary): 1 lost (on the clients' way)" in found.why
+    assert "db-0 (primary): 1 lost (written through the service)" in found.why
 
 
 def test_retries_other_rounds_and_writes_after_the_read_are_not_judged(tmp_path):

@@ -38,7 +38,7 @@ def test_one_loss_is_one_finding_and_its_ids_need_verbose(monkeypatch):
     assert [line for line in lines[1:] if "BROKEN" in line] == ["BROKEN  cut: 2 acknowledged writes were lost"]
     assert re.findall(r"(?m)^  (\w+):", "\n".join(lines))[:3] == ["Why", "Fix", "Seen"]
     assert f"  Seen: {OLD} kept acknowledging writes for 3 s after the fault hit it." in lines
-    assert lines[4].startswith("  Why: PostgreSQL probably lost writes because commits wait for no standby")
+    assert lines[4].startswith("  Why: The likely cause is that commits wait for no standby")
     assert "  Also broken: reads were stale; transactions were not serializable" in lines
     assert AN_ID not in str(lines)
     monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")

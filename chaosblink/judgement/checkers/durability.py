@@ -28,7 +28,7 @@ from chaosblink.recording.stock_writes import not_looked_for
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
-AS_CLIENTS, DIRECTLY = "on the clients' way", "by our direct writer"
+AS_CLIENTS, DIRECTLY = "written through the service", "by our direct writer"
 """The ways of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
 
 
@@ -132,7 +132,7 @@ def _evidence_of_no_loss(recorded: Round, stores: list[str], on_servers: list[Co
     reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
     if inferred := [read.instance for read in reads if read.inferred]:
         seen = f"{writes} acknowledged writes found on {len(on_servers) - len(inferred)} of {len(on_servers)} servers"
-        weaker = f" for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
+        weaker = f" for {names(inferred)}, whose data we cannot read directly; they have applied the leader's Raft log"
         return [seen, _weaker(weaker)]
 
     seen = f"{writes} acknowledged writes found on each of {len(on_servers)} servers"

@@ -122,7 +122,10 @@ class What(Wording):
     # Causes
     SETTINGS_TOO_SLOW = "the current settings allow an outage of {ms}, but {limit_ms} are promised ({detail})"
     SETTINGS_ALLOW = "its live settings alone allow {ms}"
-    FIXED_WAIT = "its {detail} alone waits {ms}", "with the servers' timeouts, any failover takes at least {ms}"
+    FIXED_WAIT = (
+        "with the servers' timeouts, the {detail} alone waits {ms}",
+        "with the servers' timeouts, any failover takes at least {ms}",
+    )
     NO_EXCUSE = "{detail}, which does not explain it"
     SPARSE = "{detail} were {ms} apart"
     TOO_LITTLE_LOAD = "{detail}"

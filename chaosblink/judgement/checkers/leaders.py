@@ -131,7 +131,8 @@ class TwoLeaders:
         return f"{length}, until the recording ended" if self.to_the_end else length
 
     def __str__(self) -> str:
-        done = f"{self.old} acknowledged {_counted(self.old_writes)}, and {self.new} {_counted(self.new_writes)}"
+        by_old, by_new = _counted(self.old_writes), _counted(self.new_writes)
+        done = f"{self.old} acknowledged {by_old}, and {self.new} acknowledged {by_new}"
         if self.through_paths:
             ours = (
                 f"of our own writes, {self.old} took {len(self.old_writes):,} and {self.new} {len(self.new_writes):,}"
@@ -142,7 +143,7 @@ class TwoLeaders:
 
 
 def _counted(writes: list[Operation]) -> str:
-    count = {0: "no write", 1: "1 write"}.get(len(writes), f"{len(writes):,} writes")
+    count = {0: "no writes", 1: "1 write"}.get(len(writes), f"{len(writes):,} writes")
     return f"{count} without WAIT" if writes and all(map(is_plain, writes)) else count
 
 

@@ -38,7 +38,7 @@ class Overlap:
         return Fact(What.TWO_LEADERS, server=self.old, other=self.new, count=len(self.late), ms=after)
 
     def __str__(self) -> str:
-        again = "again later (two leaders at once, or repeated elections)"
+        again = "again later, so either both led at once or the lead went back and forth"
         kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
         return f"{self.fact}, {kind}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
@@ -90,7 +90,7 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
             yield f"{two_leaders.old} may have accepted writes that we did not see: {two_leaders}"
         confirmed_by_old = [op for op in two_leaders.old_writes if not is_plain(op)]
         if confirmed_by_old and not group.refused_after(two_leaders.new, confirmed_by_old[-1].end):
-            yield f"{two_leaders}; no client could tell whether both accepted writes"
+            yield f"{two_leaders}; we do not know whether both would accept writes at once"
         elif not confirmed_by_old and not has_patient_writer:
             yield f"{two_leaders}; no client stayed with {two_leaders.old} to try it"
     if why := group.unheard(recorded.settings.get("victims", [])):

@@ -343,7 +343,7 @@ class PostgresqlAdvice(Advice):
         if not lost_in_failover or settings.get("replication") != "asynchronous":
             return
         name = SYNC_STANDBY_NAMES if settings.get(SYNC_STANDBY_NAMES) == "empty" else "synchronous_commit"
-        cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
+        cause = f"The likely cause is that commits wait for no standby: {name} is {settings.get(name)}."
         is_patronis = name == SYNC_STANDBY_NAMES and settings.get(MANAGED_BY) == PATRONI
         what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
         yield Likely(

@@ -249,17 +249,17 @@ class RedisAdvice(Advice):
         restarted = RETURNS_AS_MASTER.search(failure.experiment) if failure.restarted is None else failure.restarted
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
             yield Likely(
-                "Redis probably lost writes because its master restarted without them before any failover, and the "
-                "replicas copied it: appendonly is no.",
+                "The likely cause is that the Redis master restarted without those writes before any failover, "
+                "and the replicas copied it: appendonly is no.",
                 "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
                 f"a restart with the new setting can lose all data. {_FOR_COMMANDS}.",
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield Likely(
-                "Redis probably lost writes because its master acknowledges them before a replica has them.",
-                "Let applications send `WAIT` after writes that must survive. "
-                f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss to about "
-                "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
+                "The likely cause is that Redis acknowledges writes before a replica has them.",
+                "Have applications follow each important write with the command `WAIT`, which waits for a replica. "
+                f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) is no cure: it only limits the "
+                "loss to about `min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
             )
         if Cause.NO_QUORUM in self.causes(failure) and not failure.lost_writes:
             yield Likely(

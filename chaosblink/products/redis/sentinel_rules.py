@@ -195,7 +195,7 @@ def _dies_with(sentinel: Instance, store: Instance, in_pods: bool) -> bool:
 @rule(
     "sentinel-timeout",
     TAKEOVER,
-    "The Sentinels miss a dead master in time",
+    "The Sentinels detect a dead master in time",
     effect="the outage will be longer than you accept",
     fix="raise back_within",
     experiment=_KILL,

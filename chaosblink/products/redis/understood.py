@@ -49,7 +49,7 @@ _SHORTEST_MS = {
 _BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a Sentinel or a replica"
 
 
-@rule("redis-understood", TAKEOVER, "Every setting and state of Redis is understood", step=Step.PROMOTE, **_TEXTS)
+@rule("redis-understood", TAKEOVER, "We understand every setting and state of Redis", step=Step.PROMOTE, **_TEXTS)
 def of_servers(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
@@ -102,7 +102,7 @@ def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
     return {key.lower().replace("replica", "slave"): value for key, value in found.items() if key != "sentinel-pass"}
 
 
-@rule("sentinel-understood", TAKEOVER, "Every setting and state of Sentinel is understood", step=Step.PROMOTE, **_TEXTS)
+@rule("sentinel-understood", TAKEOVER, "We understand every setting and state of Sentinel", step=Step.PROMOTE, **_TEXTS)
 def of_sentinels(servers: Servers) -> Found:
     read = servers.each(_own_settings, [name for name, answer in servers.answers.items() if answer.role])
     if hidden := [name for name, values in read.items() if values is None]:

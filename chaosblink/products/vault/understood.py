@@ -24,7 +24,7 @@ _MOST_SKEW_S = 10
 @rule(
     "vault-understood",
     TAKEOVER,
-    "Every setting and state of Vault is understood",
+    "We understand every setting and state of Vault",
     effect="a failover may not work",
     fix="prove a failover on a test installation",
     experiment="vault-leader-kill",

@@ -44,7 +44,7 @@ def test_an_unknown_operation_may_be_there_or_not(held: tuple[str, ...]) -> None
 def test_an_acknowledged_write_that_is_gone_is_named() -> None:
     finding = judged([op("a"), op("b")], reads("a"))
     assert (finding.verdict, finding.measured) == ("fail", 1)
-    assert "postgresql-0 (primary): 1 lost (on the clients' way)" in finding.why
+    assert "postgresql-0 (primary): 1 lost (written through the service)" in finding.why
 
 
 def test_a_write_lost_on_one_replica_is_lost() -> None:
@@ -54,7 +54,7 @@ def test_a_write_lost_on_one_replica_is_lost() -> None:
     assert finding.verdict == "fail"
     assert finding.why == (
         "1 acknowledged write is on postgresql-0, postgresql-1, but not on postgresql-2; "
-        "postgresql-2 (standby): 1 lost (on the clients' way)"
+        "postgresql-2 (standby): 1 lost (written through the service)"
     )
 
 
@@ -118,7 +118,7 @@ def test_bystanders_are_judged_apart_from_the_store_under_fault() -> None:
     assert judged(operations, found).verdict == "pass"
     other = judged(operations, found, stores="bystanders")
     assert other.verdict == "fail"
-    assert "1 lost (on the clients' way)" in other.why
+    assert "1 lost (written through the service)" in other.why
 
 
 def test_the_edges_redis_entrance_writes_into_set_one() -> None:

@@ -31,7 +31,7 @@ def test_an_acknowledgement_of_the_old_leader_after_the_new_ones_first_is_report
     assert (finding.verdict, finding.measured) == ("fail", 1)
     assert "old acknowledged 1 writes" in finding.why
     assert "old@4006" in finding.why
-    assert "acknowledged again later (two leaders at once, or repeated elections)" in finding.why
+    assert "acknowledged again later, so either both led at once or the lead went back and forth" in finding.why
 
 
 def test_overlapping_brackets_prove_nothing() -> None:

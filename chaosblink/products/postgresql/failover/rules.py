@@ -159,7 +159,7 @@ def promotion(servers: Servers) -> Found:
 @rule(
     "postgresql-understood",
     TAKEOVER,
-    "Every setting and state that bears on a failover is understood",
+    "We understand every setting and state that affects a failover",
     effect="a failover may not go as predicted",
     fix="prove a failover on a test installation",
     experiment=KILL,
