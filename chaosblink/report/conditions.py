@@ -23,6 +23,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import WORDS, RunFacts
+from chaosblink.recording.snapshot import NO_VERSION
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.wording import class_of
 from chaosblink.system import text_files
@@ -43,6 +44,12 @@ _IF_RECORDED = {
     "images": "Images that ran",
 }
 """Likewise, for the tables that are left out if run.json lacks their key."""
+_GLOSSES = {
+    ("rates", "pace"): "at 2, we probe half as often as usual",
+    ("rates", "given"): "rates that the settings fix",
+    ("options", "weakened"): "allowed to start on an unhealthy platform",
+}
+"""Explanations of the rows whose names say too little, by the keys of the table and the row."""
 _VERSION = re.compile(r"(?P<product>\D+ )?v?\d\S*")
 """The start of a server's version, such as `15.18` or `v1.30.2`. A server may put its product's name first."""
 _SHARE_STEP = 5
@@ -186,9 +193,18 @@ def tables(run: Run) -> dict[str, Pairs]:
     descriptions = words(run).get("stand_ins") or {}
     if replaced := [(real, str(descriptions.get(real, stand_in))) for real, stand_in in stand_ins(run)]:
         by_title["Stand-ins"] = replaced
-    by_title |= {title: pairs(run.facts.get(key)) for key, title in _IF_RECORDED.items() if run.facts.get(key)}
-    by_title |= {title: pairs(run.facts.get(key)) for key, title in _TITLES.items()}
+    by_title |= {title: _rows(run, key) for key, title in _IF_RECORDED.items() if run.facts.get(key)}
+    by_title |= {title: _rows(run, key) for key, title in _TITLES.items()}
     return by_title
+
+
+def _rows(run: Run, key: str) -> Pairs:
+    """Return the table for one key of run.json, in a reader's words."""
+    rows = []
+    for name, value in pairs(run.facts.get(key)):
+        gloss = _GLOSSES.get((key, name))
+        rows.append((f"{name} ({gloss})" if gloss else name, "not reported" if value == NO_VERSION else value))
+    return rows
 
 
 def bounds(run: Run) -> list[list[Any]]:

@@ -73,7 +73,7 @@ def of_store(rounds: Sequence[Round]) -> str:
         intervals = _intervals(recorded)
         writers = [path for path in intervals if store_of(path) == recorded.store and "/read" not in path]
         rates.append(sum(1000 / intervals[path] for path in writers))
-    return f"Our probers wrote to the store {_between(rates)} times a second." if any(rates) else ""
+    return f"In all, our measuring clients wrote to the store {_between(rates)} times a second." if any(rates) else ""
 
 
 def rate(path: str, rounds: Sequence[Round]) -> str:

@@ -43,10 +43,10 @@ _FEW = 3
 _LONGEST_S = 999
 """The longest time that a platform file takes."""
 _FOR_KNOWN = (
-    "To accept a failure for now, add its line to a file for --known. Its ceiling leaves room for variation; "
-    "for lost writes, it is a time span:"
+    "To accept a failure for now, save its line in a file and pass --known FILE. The ceiling is the most that you "
+    "accept; for lost writes, it is in seconds of writes:"
 )
-_NOT_OFFERED = "No line is offered for a total loss, a harm without a measure, or missing evidence."
+_NOT_OFFERED = "We do not offer to accept a total loss, harm that has no figure, or missing evidence."
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +80,7 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
 
     offers = []
     if may_lose:
-        sentence = "To accept such a loss instead, merge this into your platform file:"
+        sentence = "To accept losing some seconds of writes, merge this into your platform file:"
         offers.append(Suggestion(sentence, [*_as_yaml(may_lose), *rules_off]))
     elif rules_off:
         offers.append(Suggestion("To accept a broken rule, merge this into your platform file:", rules_off))
@@ -89,7 +89,8 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
     remaining = [each.key.lstrip("/") for each in failing if each.key not in lines]
     remaining += [each.id for each in grounds.failures]
     if offers and remaining:
-        offers.append(Suggestion(f"The run would still fail because of {names(remaining)}. {_NOT_OFFERED}", []))
+        checks = "check" if len(remaining) == 1 else "checks"
+        offers.append(Suggestion(f"The run would still fail the {checks} {names(remaining)}. {_NOT_OFFERED}", []))
     return offers
 
 

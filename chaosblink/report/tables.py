@@ -20,7 +20,7 @@ from chaosblink.report.wording import amount
 
 EVIDENCE = 300
 """Characters of a log line that the page shows; the timeline has all of it."""
-_STEPS = dict(zip(STAGES, ("Loss noticed", "New leader", "Proxy followed"), strict=True))
+_STEPS = dict(zip(STAGES, ("Failure detected", "New leader", "Clients redirected"), strict=True))
 Cells = dict[str | tuple[str, str], Any]
 """A heading is a name or, above numbers, a name and a unit."""
 
@@ -51,12 +51,20 @@ def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
             **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, figures.name)) for name in services},
             **{(_STEPS[name], "after"): _step(figures, name) for name in STAGES},
             ("All servers back", "after"): None if figures.redundant_ms is None else seconds(figures.redundant_ms),
-            "Leadership": figures.recovery.kind if figures.recovery and figures.recovery.kind != NO_LEADER else None,
+            "Leadership": _leadership(figures),
         }
         for figures in rounds
     ]
     filled = {heading for row in rows for heading, cell in row.items() if cell}
     return Table({heading: cell for heading, cell in row.items() if heading in filled} for row in rows)
+
+
+def _leadership(figures: RoundFigures) -> str | None:
+    """Say what became of the leader; None if the component has none."""
+    kind = figures.recovery.kind if figures.recovery else NO_LEADER
+    if kind == "several failovers":
+        return "changed more than once"
+    return None if kind == NO_LEADER else kind
 
 
 def _step(figures: RoundFigures, name: str) -> str | None:
@@ -67,12 +75,12 @@ def _step(figures: RoundFigures, name: str) -> str | None:
 def by_machine(rounds: list[RoundFigures]) -> Table:
     """Return the load on the machine in each round that measured it."""
     machines = {figures.name: figures.machine for figures in rounds if figures.machine}
-    others = "Other programs" if all(each.sees_others for each in machines.values()) else "A hypervisor withheld"
+    others = "Other programs" if all(each.sees_others for each in machines.values()) else "Other virtual machines"
     return Table(
         {
             "Round": name,
-            (others, "% of the CPU"): _percent(machine.others),
-            ("Work took", "% of the reference"): _percent(machine.pace),
+            (f"{others} took", "% of the CPU"): _percent(machine.others),
+            ("Time for a fixed task", "% of our reference machine's"): _percent(machine.pace),
         }
         for name, machine in machines.items()
     )
@@ -123,7 +131,7 @@ def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
         ("Lost", ""): at_least(sums.lost),
         ("Refused but stored", ""): at_least(sums.phantom),
         ("Stored twice", ""): at_least(sums.duplicate),
-        "Rounds that could not be read": unread or "none",
+        "Rounds with unchecked data": unread or "none",
     }
 
 

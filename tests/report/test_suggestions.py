@@ -106,7 +106,7 @@ def test_nothing_is_offered_for_harm_without_a_limit(tmp_path, promise, make, ha
 
 def test_a_suggestion_names_what_it_does_not_cover(tmp_path):
     last = suggestions(outcome(tmp_path, [BACK, NONE_LOST], away(9)))[-1]
-    assert last.sentence.startswith(f"The run would still fail because of {EXPERIMENT}/durability. No line")
+    assert last.sentence.startswith(f"The run would still fail the check {EXPERIMENT}/durability. We do not")
 
 
 def test_a_count_of_slow_clients_still_passes_with_a_warning(tmp_path):

@@ -332,7 +332,7 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
     assert offered[0] in read(run / "index.html").text
     assert highest_load.step_of(run, 10, "").verdict == "fail"
     refused_but_stored = f"{EXPERIMENT}/nothing-acknowledged-is-lost"
-    assert f"would still fail because of {refused_but_stored}." in read(run / "index.html").text
+    assert f"would still fail the check {refused_but_stored}." in read(run / "index.html").text
     by_hand = f"- {{promise: {refused_but_stored}, until: 2999-01-31, reason: Accepted}}"
     (runs / "known.yaml").write_text("\n".join([*offered, by_hand]))
     with circumstances.changed(run) as stored:

@@ -38,7 +38,7 @@ _IN_HEADLINE = (
     *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
 """The kinds of a checker's facts that the headline already states, so that the text below omits them."""
-PRICE = "Shorter timeouts make false failovers more likely."
+PRICE = "Caution: shorter timeouts make needless failovers more likely."
 """The warning that follows every advice to lower a timeout."""
 
 
@@ -105,7 +105,7 @@ def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundF
 
         headline, *also = dict.fromkeys(harms.harm(verdict, rounds) for verdict in broken)
         if same_cause:
-            also.append("the old leader kept leading")
+            also.append("two servers led at once")
         diagnosis = replace(diagnosis, headline=headline, also=also, promises=[each.promise for each in covered])
         diagnoses.append(_add_advice(diagnosis, advice_for(settings, broken, rounds)))
     return diagnoses
@@ -152,7 +152,7 @@ def _diagnose_data(broken: Verdict, figures: RoundFigures, _downtime: Downtime[R
     stores = figures.recorded.stores(broken.terms.stores or "all")
     happened = [loss.story for loss in figures.evidence.losses if loss.store in stores]
     overlap = max(_split_brains(figures), key=lambda each: each.ms, default=None)
-    fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if overlap else []
+    fixes = ["Make sure that the old leader refuses writes before a new one takes over."] if overlap else []
     if overlap:
         happened.append(f"There were two leaders: {overlap.old} and {overlap.new} both led for {overlap.duration}.")
     if happened:
@@ -368,7 +368,7 @@ def _where_to_look(figures: RoundFigures, stages: Sequence[OutageStage], is_sing
         longest = max(stages, key=lambda stage: stage.ms)
         span = f"from {longest.start_ms / 1000:.0f} to {longest.end_ms / 1000:.0f} s after the fault"
         step = f"No setting that we know explains the time {span}. Read the servers' logs of that time."
-        return step if clues.server_logs(figures.recorded) else f"{step} `log:` in your --platform file records them."
+        return step if clues.server_logs(figures.recorded) else f"{step} `log:` in your platform file records them."
     return (
         "Check the timeouts, retries and connection pools of the applications and proxies between users and the data."
     )
@@ -378,7 +378,7 @@ def _higher_limit(broken: Verdict) -> str:
     """Suggest a higher limit in the user's platform file, unless no limit would have kept the promise."""
     if not broken.terms.bound_key or broken.needed_undo or not broken.exceeds_bound:
         return ""
-    return f"If that time is acceptable, raise `{broken.terms.bound_key}` in your --platform file."
+    return f"If that time is acceptable, raise the limit `{broken.terms.bound_key}` in your platform file."
 
 
 def _logs_path(figures: RoundFigures) -> str:

@@ -30,6 +30,7 @@ SHORTEST_MS = 150.0
 _ROUNDING_MS = 100
 """Stages are shown in tenths of a second."""
 _RETURNING = "to recover from it"
+_UNTIL_BACK = "until writes succeeded again"
 NOT_READ = "The failover's settings could not be read."
 
 
@@ -102,6 +103,8 @@ def divided(worst: RoundDowntime[RoundFigures], stages: list[OutageStage], mark:
 
     It rounds the running total instead of each length, so that the lengths shown add up to the total shown.
     """
+    if [stage.words for stage in stages] == [_UNTIL_BACK]:
+        return f"{_total(worst)}: one interruption, without distinct stages{mark if stages[0].unexplained else ''}."
     parts = []
     exact_total_ms = 0.0
     shown_total_ms = 0.0
@@ -218,7 +221,7 @@ def _rest(worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_m
     elif before and before[-1].stage == FAULT:
         return OutageStage(OTHER, start_ms, end_ms, _RETURNING)
     else:
-        words = "until writes succeeded again"
+        words = _UNTIL_BACK
     return OutageStage(OTHER, start_ms, end_ms, words, unexplained=True)
 
 

@@ -102,7 +102,8 @@ def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
             if each.store in figures.recorded.stores(promised_stores)
         ]
     )
-    where = f" by {promised_stores.removeprefix(OWN_PATH)}" if promised_stores.startswith(OWN_PATH) else ""
+    is_application = promised_stores.startswith(OWN_PATH)
+    where = f" by the {promised_stores.removeprefix(OWN_PATH)} application" if is_application else ""
     allowance = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
         (sums.lost, "acknowledged write", f"lost{where}{allowance}"),

@@ -275,7 +275,7 @@ def machine(recorded: Round, view: Window) -> Figure | None:
     when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in slow_spans])
     meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "It was never slow."
     if not recorded.rules.slow_stretches:
-        meaning = "The release that recorded this round judged it by the speed before the fault."
+        meaning = "An older BlinkChaos judged this round, and used only the machine's speed before the fault."
     elif control := recorded.settings.get("control"):  # a control measurement under the lightest load
         meaning += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
     note = f"At 2, work takes twice as long as on our reference machine. {meaning}"

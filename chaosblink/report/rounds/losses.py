@@ -89,7 +89,8 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     """Say which servers acknowledged the lost writes, and when in relation to the fault."""
     group = peers(recorded, store)
     servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
-    who = " and ".join(servers) or store.removeprefix(OWN_PATH)
+    whole_store = f"The {store.removeprefix(OWN_PATH)} application" if store.startswith(OWN_PATH) else store
+    who = " and ".join(servers) or whole_store
     first_s = (min(op.end for op in writes) - recorded.hit_at) / 1e9  # negative before the fault
     last_s = (max(op.end for op in writes) - recorded.hit_at) / 1e9
     if maintenance_facts(recorded):  # the user's own command ran in place of a fault
@@ -104,7 +105,12 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     if up_to_the_fault:
         return f"{who} acknowledged them in the last {max(-first_s, 0.1):.1f} s before the fault."
     start, end = (f"{abs(at):.1f} s {'before' if at < 0 else 'after'}" for at in (first_s, last_s))
-    when = start if start == end else f"from {start} to {end}"
+    if start == end:
+        when = start
+    elif (first_s < 0) == (last_s < 0):
+        when = f"between {abs(first_s):.1f} and {end}"
+    else:
+        when = f"from {start} to {end}"
     return f"{who} acknowledged them {when} the fault."
 
 

@@ -110,7 +110,7 @@ def _version(server: dict[str, Any] | None) -> str:
     """Return a server's version and image; empty if the server did not exist."""
     if server is None:
         return ""
-    return ", ".join(filter(None, (server.get("version"), server.get("image")))) or "not told"
+    return ", ".join(filter(None, (server.get("version"), server.get("image")))) or "not reported"
 
 
 def _changed(servers: dict[str, str]) -> str:

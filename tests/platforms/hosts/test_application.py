@@ -57,5 +57,5 @@ def test_only_an_application_that_commits_before_it_answers_is_kept(tmp_path, ca
     print(done.stdout)
     expected = ("pass", 0) if commits_first else ("fail", 1)
     assert (verdicts["orders-loses-nothing"], done.returncode) == expected
-    assert commits_first or "lost by orders" in " ".join(done.stdout.split())
+    assert commits_first or "lost by the orders application" in " ".join(done.stdout.split())
     assert not holds(folder, TOKEN) + holds(tmp_path, TOKEN)
