@@ -103,7 +103,7 @@ def _why_judged_otherwise(time: OutageTime, bound: float, clients: str) -> str:
     if limited_ms <= bound < judged_ms or (time.checker == AFTER_HEAL and 0 < (time.ms or 0) < judged_ms):
         return f"{clients} needed {took} to recover for good {limit}"
     if time.by_older_rule and judged_ms <= bound < limited_ms:
-        return f"judged as {took} {limit}, because the release that made this run did not count held {clients}"
+        return f"judged as {took} {limit}, because the BlinkChaos of this run ignored {clients} that only had to wait"
     return ""
 
 
@@ -241,7 +241,7 @@ def _login_numbers(logins: LoginImpact) -> Numbers:
 
 
 def _failures(logins: LoginImpact) -> Iterator[str]:
-    clients, promise = {"logins": logins.probed, "background requests": logins.background}, logins.promise
+    clients, promise = {"logins": logins.probed, "requests of the background load": logins.background}, logins.promise
     if shares := [f"{each.failed:,} of {each.tried:,} {what}" for what, each in clients.items() if each.failed]:
         in_flight = promise and promise.checker == NO_FAILED_LOGINS and promise.verdict == PASS and not promise.worst
         yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if in_flight else ''}"
@@ -312,10 +312,10 @@ def _without_damage(cell: Cell, data: DataImpact) -> Cell:
 def _with_unchecked_writes(cell: Cell, by_path: dict[str, int]) -> Cell:
     """Count the writes that were not looked for beside the cell's figure, which says nothing about them."""
     count = sum(by_path.values())
-    beside = f"; {count:,} not looked for"
+    beside = f"; {count:,} not checked"
     figure, figures = cell.figure and cell.figure + beside, cell.figures | {"not_looked_for": count}
     cell = replace(cell, measured=cell.measured + beside, figure=figure, figures=figures)
-    return cell.with_remarks(f"the writes of {names(sorted(by_path))} were not looked for")
+    return cell.with_remarks(f"we could not check whether the writes of {names(sorted(by_path))} survived")
 
 
 def _data_details(data: DataImpact) -> Iterator[str]:

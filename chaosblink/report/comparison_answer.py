@@ -123,7 +123,7 @@ def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
     if suspects := sum(change.suspect for change in short):  # these are higher in every round
         reason += f" {counted(suspects, 'figure')} {'is' if suspects == 1 else 'are'} suspect."
     return ComparisonAnswer(
-        CANNOT_TELL, reason, f"Repeat {which} with --rounds {needed}, or pass --few-rounds to accept the doubt."
+        CANNOT_TELL, reason, f"Repeat {which} with --rounds {needed}, or pass --few-rounds to take that risk."
     )
 
 

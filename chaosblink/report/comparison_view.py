@@ -34,7 +34,7 @@ from chaosblink.signoff.slowdown import LEAST_MS, LEAST_SHARE
 
 SUSPECT = "suspect"
 """The word for a figure that has too few rounds, although each new one is above every old one."""
-_ABOUT_HELD = "These outages count only failed requests, because the baseline did not count held ones."
+_ABOUT_HELD = "These outages count only failed requests, because the baseline ignored those that only had to wait."
 _ABOUT_SUSPECTS = "A suspect figure is higher in every round. With so few rounds, that may be chance."
 _NOTABLE = (BROKEN, WORSE, SUSPECT, UNCLEAR, BETTER)
 """The words of the rows that a summary shows, worst first."""
@@ -149,8 +149,8 @@ def _row(compared: Comparison, change: Change) -> ChangeRow:
         return row
     shift = f"{'-' if test.shift < 0 else '+'}{quantity(abs(test.shift), figure)}"
     p = "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"
-    rounds = f"{len(old.known)} and {len(new.known)} rounds"
-    return replace(row, statistics=f"shift {shift}, Cliff's delta {test.delta:+.2f}, p {p}, {rounds}")
+    rounds = f"{counted(len(old.known), 'round')} before, {len(new.known)} now"
+    return replace(row, statistics=f"{rounds}: shift {shift} (p {p}, Cliff's delta {test.delta:+.2f})")
 
 
 def quantity(value: float | None, figure: Figure) -> str:
@@ -173,7 +173,7 @@ def _worst(figure: Figure) -> str:
 
 def headlines(compared: Comparison) -> str:
     """Say the verdict of both runs."""
-    return f"The baseline is {compared.old.word}, and this run is {compared.new.word}."
+    return f"The verdict was {compared.old.word} for the baseline, and is {compared.new.word} for this run."
 
 
 def notes(compared: Comparison) -> list[str]:

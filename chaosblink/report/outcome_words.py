@@ -11,6 +11,7 @@ from chaosblink.judgement.deciding.ceilings import Compared, Excess, counts_clie
 from chaosblink.judgement.deciding.known import Match, entries_about
 from chaosblink.judgement.deciding.outcome import JUDGED, Grounds, Outcome
 from chaosblink.judgement.deciding.outcome_rules import Consequence
+from chaosblink.recording.circumstances import NOT_WORSE
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, PASS, TESTS, UNKNOWN, Verdict
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report.wording import DEFECT, WORDS, amount, counted, shown_as
@@ -34,7 +35,10 @@ def headline_sentence(outcome: Outcome) -> str:
         text += ", and a time is above its ceiling"
     if outcome.known:
         text += f"; {counted(len(outcome.known), 'known failure')}"
-    if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in grounds.failures if each.id != JUDGED]:
+    if compared := [each.verdict for each in grounds.failures if each.id == NOT_WORSE]:
+        text += "; worse than the baseline" if FAIL in compared else "; cannot tell if it is worse than the baseline"
+    others = [each.sentence for each in grounds.failures if each.id not in (JUDGED, NOT_WORSE)]
+    if unmet := [sentence[:1].lower() + sentence[1:] for sentence in others]:
         text += f"; not met: {names(list(dict.fromkeys(unmet)))}"
     return text
 
@@ -56,7 +60,8 @@ def _tally_tests(tests: list[Verdict], noun: str) -> str:
     """Count the tests, except those that do not apply. One that confirms a defect has neither passed nor failed."""
     by_word, words = Counter(map(shown_as, tests)), WORDS | {FAIL: "failed"}
     judged = sum(by_word[word] for word in (PASS, *NOT_KEPT))
-    others = [f"{by_word[word]} {words[word]}" for word in (*NOT_KEPT, NOT_RUN) if by_word[word]]
+    others = [f"{by_word[word]} {words[word]}" for word in NOT_KEPT if by_word[word]]
+    others += [f"{by_word[NOT_RUN]} more not run"] if by_word[NOT_RUN] else []
     others += [f"{by_word[DEFECT]} more confirmed a known defect"] if by_word[DEFECT] else []
     return ", ".join([f"{by_word[PASS]} of {judged} {noun} passed", *others])
 
@@ -67,7 +72,7 @@ def _tally_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
     if by_word[NOT_RUN]:
         untested = sum(each.verdict == NOT_RUN and each.experiment not in left_out for each in verdicts)
         both = [counted(count, noun) for noun, count in (("fault", len(left_out)), ("promise", untested)) if count]
-        others.append(f"{' and '.join(both) if left_out else untested} not run")
+        others.append(f"{' and '.join(both)} not run" if left_out else f"{untested} more not run")
     return ", ".join([f"{by_word[PASS]} of {len(verdicts) - by_word[NOT_RUN]} promises kept", *others])
 
 

@@ -72,4 +72,4 @@ def test_a_custom_experiment_must_lose_no_write(breakage: str, word: str, lost: 
     words = {each.promise: each.verdict for each in judge(tmp_path)}
     assert (words["own-postgresql-loses-nothing"], words["own-vault-loses-nothing"]) == (word, "pass")
     publish(tmp_path)
-    assert summary.read(tmp_path).faults[0].data.measured == f"{lost}; 446 not looked for"  # stock writes have no ids
+    assert summary.read(tmp_path).faults[0].data.measured == f"{lost}; 446 not checked"  # stock writes have no ids

@@ -265,7 +265,7 @@ def test_the_answer_names_the_parts_if_their_identity_servers_differ(home):
     for part, stand_ins in (("gate", {}), ("local", {"ZITADEL": "ours"}), ("highest-load", {"ZITADEL": "ours"})):
         facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": "ZITADEL v4.19.2"}}
         nights.write(home / "1" / part / "step-1/run/run.json", facts)
-    chart = "Helm chart and failover scripts: those that come with BlinkChaos."
+    chart = "Helm chart and failover scripts: those of BlinkChaos, not yours."
     assert page._tested(nights.Night(home / "1", None), ["gate", "local", "highest-load"]) == [
         f"Identity server: ZITADEL v4.19.2. {chart} (In gate.)",
         f"Identity server: a stand-in, not ZITADEL. {chart} (In local, highest-load.)",

@@ -117,7 +117,7 @@ def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
     kept, name = [killed()], "postgresql-primary-lag-kill"
     [warning] = about_lag(SETTINGS, kept, [])
-    assert warning.endswith(f"can lose writes in a crash with lagging replicas; `{name}` tries that.")
+    assert warning.endswith(f"with lagging replicas, which can lose writes (`{name}`).")
     assert not [*about_lag(SETTINGS, kept, [name])]
     assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
     assert not [*about_lag(SETTINGS, [killed(write(-0.1, OLD))], [])]

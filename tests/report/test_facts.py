@@ -172,10 +172,10 @@ def test_every_time_agrees_wherever_it_appears(run, outputs):
 
 def test_a_test_that_should_have_run_is_named_and_one_for_other_platforms_is_only_counted(outputs):
     for text in outputs:
-        assert "1 of 1 conformance tests passed, 1 not run;" in text
+        assert "1 of 1 conformance tests passed, 1 more not run;" in text
         assert 'Not run: "It plays". Reason: no such thing.' in text
         assert "Pods spread" not in text
-    assert all("1 test does not apply here." in text for text in outputs[1:])
+    assert all("This platform lacks the parts for 1 test." in text for text in outputs[1:])
 
 
 @pytest.mark.parametrize(("verdict", "quotes"), [("pass", False), ("fail", True)])

@@ -150,4 +150,4 @@ def test_a_late_time_is_drawn_as_late(runs):
 def test_a_stored_run_keeps_its_verdict_and_says_why_its_figure_is_beyond_the_limit(runs):
     logins = runs["late logins, stored"][HAND_OVER].row["logins"]
     assert (logins["verdict"], logins["figure"]) == ("pass", runs["late logins"][HAND_OVER].row["logins"]["figure"])
-    assert any("did not count held logins" in each for each in logins["remarks"])
+    assert any("ignored logins that only had to wait" in each for each in logins["remarks"])

@@ -158,7 +158,7 @@ def run(tmp_path_factory):
         "13.1 s",
         "plain writes: 1 of",
         "with WAIT: not tested",
-        "failover scripts: those that come with BlinkChaos",
+        "failover scripts: those of BlinkChaos, not yours",
     ],
 )
 def test_page_terminal_and_job_page_say_the_same(run, said, monkeypatch):
@@ -261,7 +261,7 @@ def test_a_run_of_blinkchamber_names_its_identity_server(tmp_path, stand_ins, ve
     facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": version}}
     (tmp_path / "run.json").write_text(json.dumps(facts))
     said = conditions.words(read_run(tmp_path))["tested"]
-    assert said == f"Identity server: {named}. Helm chart and failover scripts: those that come with BlinkChaos."
+    assert said == f"Identity server: {named}. Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
 def test_the_identity_server_is_named_once_among_what_was_tested(run, capsys):

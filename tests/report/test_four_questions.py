@@ -60,9 +60,9 @@ def test_every_output_names_the_protections_that_are_off_and_the_faults_that_wer
     print_table(run)
     written = [capsys.readouterr().out, (run / "summary.md").read_text().replace("\\", "")]
     for text in (" ".join(each.replace("`", "").split()) for each in (*written, first_page(run / "index.html"))):
-        assert "backup.enabled is off, so 1 test of that protection did not run." in text
+        assert "The protection backup.enabled is off, so 1 test did not run." in text
         assert "tls.everywhere is off, so 1 test" in text
-        assert "1 test does not apply here." in text
+        assert "This platform lacks the parts for 1 test." in text
     assert all("Not tried: any hand-over, freeze, partition" in " ".join(text.split()) for text in written)
     assert "Vault kept not tried not tried" in first_page(run / "index.html")
 

@@ -79,7 +79,9 @@ def test_every_summary_says_inconclusive(late: Path) -> None:
 def test_an_earlier_release_s_figures_are_inconclusive_too(late: Path) -> None:
     now = snapshot_of(late)
     old = replace(now, verdict="")
-    assert "The baseline is INCONCLUSIVE, and this run is INCONCLUSIVE." in list(lines(compare(old, now)))
+    assert "The verdict was INCONCLUSIVE for the baseline, and is INCONCLUSIVE for this run." in lines(
+        compare(old, now)
+    )
     assert replace(trend.entry(now), verdict="").word == "INCONCLUSIVE"
 
 

@@ -33,7 +33,7 @@ from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
 
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"
-STAND_IN = "Identity server: a stand-in, not ZITADEL. Helm chart and failover scripts: those that come with BlinkChaos."
+STAND_IN = "Identity server: a stand-in, not ZITADEL. Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
 def test_a_signed_run_verifies_anywhere_and_shows_its_decision(runs, keys):
@@ -152,7 +152,7 @@ def test_a_report_finds_the_last_accepted_run_and_keeps_it(runs, keys):
     alone = (runs / "later").rename(runs.parent / "alone")
     call(0, "report", alone)
     page = read(alone / "index.html").text
-    assert all(text in page for text in (f"before: {then}", "The last 3 runs", "Name Signature Date"))
+    assert all(text in page for text in (f"in the baseline: {then}", "The last 3 runs", "Name Signature Date"))
 
 
 def test_a_signed_decision_lists_what_was_not_run(runs, keys):

@@ -66,7 +66,7 @@ class Coverage:
     def not_applicable(self) -> str:
         """Count the tests that are for other platforms."""
         count = self.for_other_platforms
-        return f"{counted(count, 'test')} {'does' if count == 1 else 'do'} not apply here." if count else ""
+        return f"This platform lacks the parts for {counted(count, 'test')}." if count else ""
 
     def sentences(self) -> Iterator[str]:
         """Yield what the grid does not show."""
@@ -77,7 +77,7 @@ class Coverage:
         elif self.never_hit:
             yield f"No fault was aimed at {listed(self.never_hit, 'or')}."
         for setting, count in self.switched_off.items():
-            yield f"`{setting}` is off, so {counted(count, 'test')} of that protection did not run."
+            yield f"The protection `{setting}` is off, so {counted(count, 'test')} did not run."
 
 
 def of(run: Run, rounds: Iterable[tuple[Round, str]], verdicts: Sequence[Verdict], is_maintenance: bool) -> Coverage:

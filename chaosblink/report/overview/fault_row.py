@@ -165,12 +165,12 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
     if not ((plain and all(each.lost == 0 for each in plain)) or (is_asynchronous and not rounds[0].only_confirmed)):
         return
     server = class_of(recorded.led)
-    warning = f"{server.title or recorded.led} can lose writes in a crash with lagging replicas"
+    warning = f"Not tried: a crash of {server.title or recorded.led} with lagging replicas, which can lose writes"
     name = f"{recorded.led}-{server.leading}-lag-kill"
     if ENDPOINT in recorded.proof:
-        yield f"{warning}, which cannot be tried through an endpoint."
+        yield f"{warning}. That cannot be tried through an endpoint."
     elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
-        yield f"{warning}; `{name}` tries that."
+        yield f"{warning} (`{name}`)."
 
 
 def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:

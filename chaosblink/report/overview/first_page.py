@@ -67,7 +67,7 @@ def _about(others: list[FaultRow]) -> str:
         "did not keep every promise": sum(fault.verdict not in (PASS, NOT_RUN) for fault in others),
         "had two leaders at once": sum(bool(fault.two_leaders) for fault in others),
         "lost data": sum(map(_lost, others)),
-        "had writes that were not looked for": sum("not_looked_for" in fault.data.figures for fault in others),
+        "had writes that were not checked": sum("not_looked_for" in fault.data.figures for fault in others),
         "only restarted a leader in some round": sum(bool(fault.caveat) for fault in others),
     }
     listed = ", ".join(f"{count} {what}" for what, count in counts.items() if count)

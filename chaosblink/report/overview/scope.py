@@ -79,8 +79,7 @@ def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
     """Warn on a platform file's servers, whose target is PLACE/NAME, that no application was measured."""
     paths = {path for each in rounds for path in each.settings.get("paths", ())}
     if paths and "/" in run.target and not any(path.startswith(OWN_PATH) or path == OWN_LOAD for path in paths):
-        what = "writes and logins" if "login" in paths else "writes"
-        yield f"Only our own {what} were timed: add `paths` to see whether your application had to wait."
+        yield "Your application was not tested: add it under `paths`."
 
 
 def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:

@@ -147,6 +147,8 @@ def headline(summary: Summary) -> list[str]:
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
     tested = [f"tested {shortened(summary.subject)}"] if summary.subject else []
     ours = "from a package" if summary.commit == version.UNKNOWN else f"commit {summary.commit}"
+    if summary.commit and summary.subject.startswith(summary.commit):
+        ours = "from the same commit"
     return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
 
 

@@ -142,6 +142,9 @@ def answer(summary: Summary) -> str:
         return f"Yes, as far as it was tested: the platform kept to its limits {during}."
     if summary.exit_code == 0:
         return "Only with exceptions: not every promise was kept, but this run lets those below pass."
+    harms = [each.headline for fault in summary.faults for each in fault.diagnoses if each.headline]
+    if summary.verdict == "BROKEN" and harms and not summary.notes:  # a note may excuse the first harm
+        return f"No: {cut(harms[0], _LONGEST)}."
     return _ANSWERS[summary.verdict]
 
 
@@ -162,12 +165,17 @@ def cautions(summary: Summary, most: int | None = None) -> list[Note]:
 
 
 def tested(summary: Summary) -> list[Note]:
-    """Return the stand-ins and the load. Those that `summary.tested` names are not repeated."""
+    """Return the stand-ins, applications and load. Stand-ins that `summary.tested` names are not repeated."""
     unnamed = [each for each in summary.stand_ins if each.lower() not in summary.tested.lower()]
     plain = [each for each in unnamed if each not in summary.about_stand_ins]
-    also = " also" if unnamed != summary.stand_ins else ""
     sentences = [summary.about_stand_ins[each] for each in unnamed if each not in plain]
-    return _notes(f"Stand-ins{also} replaced {listed(plain)}." if plain else "", *sentences, summary.load)
+    applications = list(dict.fromkeys(each.name for fault in summary.faults for each in fault.applications))
+    return _notes(
+        f"Stand-ins ran in place of {listed(plain)}." if plain else "",
+        *sentences,
+        f"Of your applications, we measured {cut(listed(applications), _LONGEST)}." if applications else "",
+        summary.load,
+    )
 
 
 def untried(summary: Summary) -> list[Note]:
@@ -181,7 +189,8 @@ def skipped(summary: Summary) -> Iterator[Note]:
     """Yield what should have run, and did not."""
     for why, what in summary.not_run.items():
         quoted = ", ".join(f'"{each}"' for each in what)
-        yield Note(f"Not run: {cut(quoted, _LONGEST)}. Reason: {cut(why, _LONGEST).rstrip('.')}.")
+        label = "It is" if why.startswith("turned off: ") else "Reason:"
+        yield Note(f"Not run: {cut(quoted, _LONGEST)}. {label} {cut(why, _LONGEST).rstrip('.')}.")
     for why, tests in summary.skipped_tests.items():
         yield Note(f"Tests that were skipped or did not count ({why}): {', '.join(tests)}", UNKNOWN)
 

@@ -20,7 +20,7 @@ WORDS = {
     "stand_ins": {FAILOVER_SCRIPTS: "BlinkChaos brings them, for PostgreSQL, PgPool, Redis and Vault."},
 }
 """What the report says in place of its general words."""
-_OUR_CHART = "Helm chart and failover scripts: those that come with BlinkChaos."
+_OUR_CHART = "Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
 def completed(facts: dict[str, Any]) -> dict[str, Any]:

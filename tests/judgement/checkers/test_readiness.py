@@ -120,7 +120,7 @@ def test_the_report_says_what_it_looked_at():
     assert scope.warnings == ["Warning: redis: saving fails; free the disk (rule redis-saves)."]
     assert scope.limits == [
         "This run left out 19 of 20 experiments.",
-        "Only our own writes were timed: add `paths` to see whether your application had to wait.",
+        "Your application was not tested: add it under `paths`.",
     ]
     assert scope.sizes == [
         "PostgreSQL had 550.0 MB before, and 1.20 GB after.",
