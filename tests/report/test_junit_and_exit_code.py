@@ -177,7 +177,7 @@ def check(done, folder, case):
     assert f"{case.word}   " in done.output
     assert "<b>ticket" not in page + markdown
     for text in (page, markdown, " ".join(done.output.split())):
-        assert case.shown in text
+        assert case.shown in text.replace("\N{NO-BREAK SPACE}", " ")
     suites = ElementTree.parse(folder / "junit.xml").getroot()
     assert bool(suites.findall(".//failure")) == bool(case.code)
     assert all(int(part.get("failures")) == len(part.findall(".//failure")) for part in (suites, *suites))
