@@ -112,3 +112,9 @@ def test_a_warning_that_goes_on_after_the_recovery_is_not_quoted_unless_it_is_a_
     recorded.events.append(Event(T0 + 10**10, "fault", {"event": "reverted"}))
     assert not told(recorded, "00:00:01 ERROR token 1 expired", "00:00:30 ERROR token 2 expired")
     assert told(recorded, "00:00:01 PANIC gone", "00:00:30 PANIC gone").endswith('a: "gone".')
+
+
+def test_the_time_until_all_servers_are_back_counts_from_the_fault(recorded):
+    recorded.settings |= {"normal_again": True, "redundant_ms": 20_000}
+    recorded.events.append(Event(T0 + 19 * 10**9, "fault", {"event": "reverted"}))
+    assert not told(recorded, "00:00:01 ERROR token 1 expired", "00:00:35 ERROR token 2 expired")

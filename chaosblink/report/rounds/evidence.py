@@ -96,7 +96,7 @@ def _calm_ms(recorded: Round) -> float:
     redundant_ms = recorded.settings.get("redundant_ms")
     if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted):
         return math.inf
-    all_back_by = recorded.reverted + redundant_ms * 1e6
+    all_back_by = max(recorded.reverted, recorded.hit_at + redundant_ms * 1e6)
     failures = (op.end for client in recorded.clients.values() for op in client.operations if op.outcome != "ok")
     last_disturbance = max([all_back_by, *failures, *_role_changes(recorded)])
     return (last_disturbance + SHORTEST_NS - recorded.hit_at) / 1e6
