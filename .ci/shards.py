@@ -13,7 +13,7 @@ import click
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from chaosblink.cli.options import clear_errors_of
+from chaosblink.cli.options import one_line_errors_for
 from chaosblink.instances import PlatformError
 from nightly.parts import PARTS, Experiments, Size
 from nightly.shards import split
@@ -28,7 +28,7 @@ REPORTS["vault"] = REPORTS["gate"]
 @click.argument("number", type=click.IntRange(1), default=1)
 @click.argument("count", type=click.IntRange(1), default=1)
 @click.option("--rounds", type=click.IntRange(1), envvar="ROUNDS", help="[default: what each file says]")
-@clear_errors_of("shards.py", "nothing was changed")
+@one_line_errors_for("shards.py", "nothing was changed")
 def main(report: str, what: str, number: int, count: int, rounds: int | None) -> None:
     """Print one word per line; nothing for a shard without experiments."""
     part = REPORTS[report]

@@ -1,8 +1,8 @@
 """Chaos Toolkit actions: break the instances that have a role now, and undo it again.
 
 A `victim` selects servers (instances) by kind and role, as in `COMPONENT/primary`. A fault lasts until `revert`, and
-undoes itself after `ttl` seconds at the latest. `failing` turns our errors into a failed action, and `breaking` also
-keeps other runs off the platform.
+undoes itself after `ttl` seconds at the latest. `errors_fail_activity` turns our errors into a failed action, and
+`holding_platform` also keeps other runs off the platform.
 
 Plug-ins add theirs to this module through the entry point `chaosblink.actions`.
 """
@@ -12,7 +12,7 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from chaosblink.activities import breaking, failing, inject_fault, release
+from chaosblink.activities import errors_fail_activity, holding_platform, inject_fault, release_platform
 from chaosblink.injection import ended_early, timed
 from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.driver import rollback
@@ -60,7 +60,7 @@ def staged(
     A cluster has only the stages elapsed and promoting, which there is when another server answers as leader.
     Returns the first fault's effect; fails if the stage is not reached within a minute, in a cluster within `ttl`.
     """
-    with breaking() as target:
+    with holding_platform() as target:
         return carry_through(target, Staging(victim, fault, stage, then, whom, delay_s), ttl).report()
 
 
@@ -76,7 +76,7 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
     soon as the component is redundant again; the effect is the last one's.
     """
     for number in range(1, times + 1):
-        with failing():
+        with errors_fail_activity():
             target = open_target()  # before the fault, because a cluster's API would take CPU from the switchover
             check_successor(target, victim)
             effect = inject_fault("switchover", victim, ttl)
@@ -103,7 +103,7 @@ def pause(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
 
 def pause_briefly(victim: str, ttl: float = TTL_S, seconds: float = 2.0) -> dict[str, Any]:
     """Freeze every process of the instance `victim` names, and let it resume after `seconds` (0.1 to 60)."""
-    with breaking() as target:
+    with holding_platform() as target:
         return timed.pause_briefly(target, victim, ttl, seconds).report()
 
 
@@ -112,7 +112,7 @@ def lag_then_kill(victim: str, ttl: float = TTL_S, seconds: float = 1.0) -> dict
 
     It stays down until `revert`. Returns the kill's effect; fails without a kill if the lag cannot be proven.
     """
-    with breaking() as target:
+    with holding_platform() as target:
         return timed.lag_then_kill(target, victim, ttl, seconds).report()
 
 
@@ -183,12 +183,12 @@ def revert(victim: str = "") -> list[str]:
 
     With `victim`, undo only faults injected with the same selector.
     """
-    with failing():
+    with errors_fail_activity():
         target = open_target()
         ended_early.record(target, victim)  # notes the faults that have ended before this undo
         done = rollback(target, victim)
     if not victim:
-        release()
+        release_platform()
     for line in done:
         logger.info(line)
     return done

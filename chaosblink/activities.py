@@ -24,14 +24,14 @@ from chaosblink.waiting import Timeout
 
 logger = logging.getLogger("chaostoolkit")
 
-_held = ExitStack()
+_platform_lock = ExitStack()
 """Keeps other runs off the platform while a fault lasts, if neither a run nor the experiment's control does."""
-_taking = threading.Lock()  # the toolkit carries out background actions in threads
-atexit.register(_held.close)
+_mutex = threading.Lock()  # the toolkit carries out background actions in threads
+atexit.register(_platform_lock.close)
 
 
 @contextmanager
-def failing() -> Iterator[None]:
+def errors_fail_activity() -> Iterator[None]:
     """Fail the action or probe with the message of a PlatformError or a Timeout."""
     try:
         yield
@@ -40,30 +40,30 @@ def failing() -> Iterator[None]:
 
 
 @contextmanager
-def breaking() -> Iterator[Target]:
-    """Yield the platform, which stays held until `release`; errors fail the action."""
-    with failing():
+def holding_platform() -> Iterator[Target]:
+    """Yield the platform, which stays held until `release_platform`; errors fail the action."""
+    with errors_fail_activity():
         target = open_target()
-        with _taking:
-            _held.enter_context(holding(target))
+        with _mutex:
+            _platform_lock.enter_context(holding(target))
         yield target
 
 
-def release() -> None:
+def release_platform() -> None:
     """Let other runs use the platform again."""
-    with _taking:
-        _held.close()
+    with _mutex:
+        _platform_lock.close()
 
 
 def inject_fault(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[str, Any]:
     """Inject a fault as an action does, and return its effect as JSON."""
-    with breaking() as target:
+    with holding_platform() as target:
         effect = inject(target, fault, victim, ttl=float(ttl), **arguments).report()
     logger.info(f"{fault}: {', '.join(effect['victims'])} ({victim}), undone at the latest in {ttl:g} s")
     return effect
 
 
-def detects_in_s(round_folder: Path, component: str) -> float:
+def failure_detection_s(round_folder: Path, component: str) -> float:
     """Return the seconds after which a component's servers declare their leader dead; 0 if that is not known.
 
     It follows from the settings in run.json. `round_folder` is RUN/EXPERIMENT/round-NN; a plain `chaos run` has none.

@@ -26,8 +26,8 @@ from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run,
 
 from chaosblink import components
 from chaosblink.experiments import methods
-from chaosblink.experiments.experiment_environment import LITERALS
-from chaosblink.history import NOTHING_DONE
+from chaosblink.experiments.experiment_environment import EXTRACTED_SECRETS_GROUP
+from chaosblink.history import NOTHING_DONE_PREFIX
 from chaosblink.injection import arguments
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
@@ -56,9 +56,9 @@ GO_WITHIN_S = 180.0
 _method_begun = threading.Event()
 _got_sigterm = threading.Event()
 _rolling_back = threading.Event()
-_holds = threading.Event()
+_holds_platform = threading.Event()
 """Set once we hold the platform. Otherwise we must undo nothing, because its faults may be those of another run."""
-_held = ExitStack()
+_platform_lock = ExitStack()
 """Releases the platform when it is closed."""
 SHORTEST_SECRET = 4
 """Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
@@ -74,7 +74,7 @@ def configure_control(
     The component under fault, which is the first among the tags, must be redundant, and a login must succeed.
     """
     with suppress(PlatformError):  # the toolkit would ignore it here, so `before_experiment_control` raises it
-        methods.complete(experiment, {} if configuration is None else configuration)
+        methods.add_steps_in_place(experiment, {} if configuration is None else configuration)
     component = next((tag for tag in experiment.get("tags") or () if tag in components.KNOWN), None)
     if component and "steady-state-hypothesis" not in experiment:
         title = f"{component} is redundant, logins succeed"
@@ -82,14 +82,16 @@ def configure_control(
         probe = {"type": "probe", "name": title, "tolerance": True}
         probe["provider"] = {**provider, "arguments": {"components": [component]}}
         experiment["steady-state-hypothesis"] = {"title": title, "probes": [probe]}
-    _secrets.update(_texts(secrets))
-    if secrets and LITERALS in secrets:
+    _secrets.update(_strings_in(secrets))
+    if secrets and EXTRACTED_SECRETS_GROUP in secrets:
         # We have replaced the secrets in other controls' arguments with references. The toolkit resolves none of those
         # when it configures a control, so we do it here.
         for control in get_controls(experiment):
             its_provider = control.get("provider", {})
             if "arguments" in its_provider:
-                its_provider["arguments"] = substitute(its_provider["arguments"], None, {LITERALS: secrets[LITERALS]})
+                its_provider["arguments"] = substitute(
+                    its_provider["arguments"], None, {EXTRACTED_SECRETS_GROUP: secrets[EXTRACTED_SECRETS_GROUP]}
+                )
 
 
 def before_experiment_control(
@@ -99,18 +101,18 @@ def before_experiment_control(
 
     `open_target` refuses a platform that is not up, and a cluster whose namespaces do not carry the label.
     """
-    for each in (_method_begun, _got_sigterm, _rolling_back, _holds):
+    for each in (_method_begun, _got_sigterm, _rolling_back, _holds_platform):
         each.clear()
     _remember_sigterm()
     try:
-        methods.complete(context, {})
+        methods.add_steps_in_place(context, {})
         secret_names = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
         arguments.prepare(context, configuration or {}, secret_names)  # checks the arguments of our own steps
         target = open_target()
         if in_cluster(target):
             os.environ["KUBERNETES_CONTEXT"] = target.api.cluster  # chaosk8s would use the current context instead
-        _held.enter_context(holding(target))
-        _holds.set()
+        _platform_lock.enter_context(holding(target))
+        _holds_platform.set()
         for line in rollback(target):
             logger.warning(f"left by an earlier run: {line}")
     except PlatformError as error:
@@ -123,10 +125,10 @@ def after_experiment_control(context: Experiment, state: Any = None, **_: Any) -
     mark("mark", {"text": f"experiment ends: {context['title']}: {(state or {}).get('status', 'unknown')}"})
     if state:
         state.update(_redacted(state))
-    if not _holds.is_set():
+    if not _holds_platform.is_set():
         return
     try:
-        with _held:
+        with _platform_lock:
             rollback(open_target())
     except PlatformError as error:
         logger.error(f"a fault was not completely undone: {error}; `chaosblink rollback` tries again")
@@ -139,10 +141,10 @@ def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None =
     """
     if not _method_begun.is_set() and not (state or {}).get("steady_state_met"):
         probes = (state or {}).get("probes", [])
-        failed = ", ".join(_failure(probe) for probe in probes if not probe.get("tolerance_met"))
+        failed = ", ".join(_probe_failure_text(probe) for probe in probes if not probe.get("tolerance_met"))
         busy = f"{os.getloadavg()[0]:.0f} processes shared {os.cpu_count()} cores"
         why = f"the platform is not in its steady state ({context['title']}); failed: {failed or 'all'}; {busy}"
-        raise InterruptExecution(f"{NOTHING_DONE}{why}")
+        raise InterruptExecution(f"{NOTHING_DONE_PREFIX}{why}")
 
 
 def before_method_control(**_: Any) -> None:
@@ -158,7 +160,7 @@ def before_method_control(**_: Any) -> None:
         try:
             until(may_begin, GO_WITHIN_S, "the round is ready for the fault", every=0.02)
         except Timeout as timeout:
-            raise InterruptExecution(f"{NOTHING_DONE}{timeout}") from None
+            raise InterruptExecution(f"{NOTHING_DONE_PREFIX}{timeout}") from None
     _method_begun.set()
 
 
@@ -184,16 +186,16 @@ def after_activity_control(context: Activity, state: Run | None = None, **_: Any
         raise InterruptExecution(f"the rest was skipped, since this failed: {context['name']}")
 
 
-def _failure(probe: Run) -> str:
+def _probe_failure_text(probe: Run) -> str:
     """Return a probe's name, and its reason if it gave one."""
     name, output = probe["activity"]["name"], probe.get("output")
     return f"{name} ({output})" if isinstance(output, str) else str(name)
 
 
-def _texts(secrets: Any) -> list[str]:
+def _strings_in(secrets: Any) -> list[str]:
     """Return every text in a `secrets` block."""
     if isinstance(secrets, dict):
-        return [text for value in secrets.values() for text in _texts(value)]
+        return [text for value in secrets.values() for text in _strings_in(value)]
     return [secrets] if isinstance(secrets, str) else []
 
 

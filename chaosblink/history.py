@@ -29,59 +29,64 @@ ArrivalOutcome = Literal["in", "gave up", "crowded", "behind"]
 """How a simulated login ended. It was never sent if too many were waiting (`crowded`) or we were late (`behind`)."""
 
 # Stores and paths
-BEHIND = {
+STORE_BEHIND_COMPONENT = {
     **dict.fromkeys(("pgpool", "pooler"), "postgresql"),
     "sentinel": "redis",
     **dict.fromkeys(("mailfront", "postfix", "webmail"), "dovecot"),
     **dict.fromkeys(("replica", "volume", "fileservice"), "videoapp"),
 }
 """The store behind a component without its own data, for rounds whose round.json does not name it."""
-IN_SETS = "redis"
+SHARDED_STORE = "redis"
 """The store that has several sets, each with its own leader."""
 EDGE_REDIS = "redis-master"
 """The edge's Redis entrance (`redis-master/fresh`) leads to the master of set 1."""
-OWN_PATH = "http-"
+USER_PATH_PREFIX = "http-"
 """The prefix of a path of the user's own application: `http-checkout/read`."""
-READ_BACK = "read_back"
+READ_BACK_KEY = "read_back"
 """The key of the request that looks for a path's writes. Such a path is a store: `http-checkout/write`."""
-OWN_LOAD = f"{OWN_PATH}locustfile/read"
+USER_LOCUSTFILE_PATH = f"{USER_PATH_PREFIX}locustfile/read"
 """The path with the requests of the user's own locustfile. They have no fixed interval."""
-LOCUST = "locust"
+LOCUST_PATH = "locust"
 """The path under which the requests of our own simulated users (`logins.jsonl`) are judged."""
-UNUSED = " (unused)"
+UNUSED_LIBRARY_SUFFIX = " (unused)"
 """The end of a stock client's path if the platform file's `libraries` leave it out. Its outages are not judged."""
-UNANSWERED = "no answer"
+UNANSWERED_REASON = "no answer"
 """The reason of a stock client's write that was still waiting when the recording ended."""
-STOCK_ID = "stock-"
+STOCK_ID_PREFIX = "stock-"
 """The prefix of an id that a stock client has stored. Its other writes cannot be looked for."""
-THROUGH_EDGE = "patient"
-DIRECT = "patient-direct"  # straight to the leader
-PLAIN = "patient-plain"
-CONFIRMED = "patient-confirmed"  # while the writers with a deadline make plain writes
-PATIENT_KINDS = THROUGH_EDGE, DIRECT, PLAIN, CONFIRMED
-"""The second part of a patient path's name. On Redis, all but PLAIN confirm each write with `WAIT`."""
+PATIENT_VIA_EDGE = "patient"
+PATIENT_DIRECT = "patient-direct"  # straight to the leader
+PATIENT_PLAIN = "patient-plain"
+PATIENT_CONFIRMED = "patient-confirmed"  # while the writers with a deadline make plain writes
+PATIENT_KINDS = PATIENT_VIA_EDGE, PATIENT_DIRECT, PATIENT_PLAIN, PATIENT_CONFIRMED
+"""The second part of a patient path's name. On Redis, all but the plain ones confirm each write with `WAIT`."""
 
 # Events
-OTHERS = "others"
+OTHER_PROGRAMS = "others"
 """The `cpu` events under this name are for programs that belong to neither the platform nor the run."""
-STOLEN = "stolen"
+STOLEN_CPU_EVENT = "stolen"
 """The kind of the events that record how much CPU a hypervisor withheld from the suite's node; only in a cluster."""
-MACHINE = "machine"
+MACHINE_EVENT = "machine"
 """The kind of the events that record the machine's speed and load."""
-STILL_AWAY = "still-away"
+STILL_AWAY_EVENT = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
-NOTHING_DONE = "nothing was done: "
+NOTHING_DONE_PREFIX = "nothing was done: "
 """Marks, in the Chaos Toolkit's log, why an experiment ended before its fault."""
 MAINTENANCE = "maintenance"
 """The kind of the events about the user's own maintenance. Each has `before`, `begins`, `ends`, `unfinished` or
 `after`."""
-STATES = "states"
+SERVER_STATES_EVENT = "states"
 """The kind of the event that records what every server said when service did not return."""
-STAGE = "stage"
+STAGE_EVENT = "stage"
 """The kind of the event that records at which stage of a failover a fault ended or a second one hit."""
-DETECTED, PROMOTING, FIRST_WRITE, REJOINING = "detected", "promoting", "first-write", "rejoining"
+STAGE_DETECTED, STAGE_PROMOTING, STAGE_FIRST_WRITE, STAGE_REJOINING = (
+    "detected",
+    "promoting",
+    "first-write",
+    "rejoining",
+)
 """The stages: the failure is detected, a candidate is promoted, it accepts writes, and the old leader rejoins."""
-ELAPSED = "elapsed"
+STAGE_ELAPSED = "elapsed"
 """The stage that needs no log: a given time after the fault."""
 
 
@@ -93,14 +98,14 @@ def store_of(path: str) -> str:
 
 
 @lru_cache(maxsize=1024)
-def kind_of(path: str) -> str:
+def client_kind_of(path: str) -> str:
     """Return a path's kind of client: `fresh` for `redis-2/fresh`."""
     return path.partition("/")[2]
 
 
-def own_path(name: str, keys: Container[str]) -> str:
+def user_path_name(name: str, keys: Container[str]) -> str:
     """Return the history's name for a path of the user's own application that has these keys."""
-    return f"{OWN_PATH}{name}/{'write' if READ_BACK in keys else 'read'}"
+    return f"{USER_PATH_PREFIX}{name}/{'write' if READ_BACK_KEY in keys else 'read'}"
 
 
 class HistoryError(ValueError):
@@ -241,35 +246,35 @@ class WallClock:
     monotonic_ns: int
 
     @classmethod
-    def of(cls, facts: Mapping[str, Any]) -> WallClock | None:
+    def of_round(cls, facts: Mapping[str, Any]) -> WallClock | None:
         """Return the clock of a round.json; None if it has none."""
         with suppress(KeyError, TypeError, ValueError):
             return cls(datetime.fromisoformat(facts["wall"]), int(facts["monotonic_ns"]))
         return None
 
-    def at(self, ns: int) -> datetime:
+    def utc_time(self, ns: int) -> datetime:
         """Return a recorded time in UTC."""
         return self.wall.astimezone(UTC) + timedelta(seconds=(ns - self.monotonic_ns) / 1e9)
 
-    def exactly(self, ns: int) -> str:
+    def iso_time(self, ns: int) -> str:
         """Return a recorded time in ISO 8601, to the millisecond."""
-        return self.at(ns).isoformat(timespec="milliseconds")
+        return self.utc_time(ns).isoformat(timespec="milliseconds")
 
 
 Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer, Arrival)
-_LARGE = 4_000_000
+_LARGE_FILE_BYTES = 4_000_000
 """Bytes from which a file is read line by line. That is slower, but needs half of the memory."""
 _ENCODER = json.JSONEncoder(separators=(",", ":"), default=asdict)
 
 
-def write_lines(path: Path, records: Iterable[Any]) -> None:
+def append_records(path: Path, records: Iterable[Any]) -> None:
     """Append records (dataclasses of this module) as JSON lines."""
     with path.open("a", encoding="utf-8") as lines:
         for record in records:
-            lines.write(without_known(to_line(record)))
+            lines.write(without_known(to_json_line(record)))
 
 
-def to_line(record: Any) -> str:
+def to_json_line(record: Any) -> str:
     """Return a record (a dataclass of this module) as one JSON line."""
     # asdict() copies deeply and cost most of a writer's time; it is left for dataclasses inside an event's data
     fields = {name: getattr(record, name) for name in record.__slots__}
@@ -278,7 +283,7 @@ def to_line(record: Any) -> str:
 
 def read_operations(path: Path) -> list[Operation]:
     """Return a history, without a last line that a kill has cut short. HistoryError on a foreign line."""
-    operations = _records(path, Operation)
+    operations = _read_records(path, Operation)
     for number, op in enumerate(operations, start=1):
         if op.outcome not in ("ok", "fail", "unknown"):
             raise HistoryError(f"{path.name}, line {number}: the outcome is not ok, fail or unknown")
@@ -290,34 +295,34 @@ def read_operations(path: Path) -> list[Operation]:
 
 def read_events(path: Path) -> list[Event]:
     """Return every complete line of a timeline, in order of time. HistoryError on a foreign line."""
-    return sorted(_records(path, Event), key=lambda event: event.at)
+    return sorted(_read_records(path, Event), key=lambda event: event.at)
 
 
 def read_final_reads(path: Path) -> list[FinalRead]:
     """Return every complete line of the final reads. HistoryError on a foreign line."""
-    return _records(path, FinalRead)
+    return _read_records(path, FinalRead)
 
 
 def read_event_reads(path: Path) -> list[EventRead]:
     """Return every complete line of the event reads. HistoryError on a foreign line."""
-    return _records(path, EventRead)
+    return _read_records(path, EventRead)
 
 
 def read_transfers(path: Path) -> list[Transfer]:
     """Return every complete line of the transfers. HistoryError on a foreign line."""
-    return _records(path, Transfer)
+    return _read_records(path, Transfer)
 
 
 def read_arrivals(path: Path) -> list[Arrival]:
     """Return the people of a load that arrives at a rate. OSError or ValueError if the file cannot be read."""
-    return _records(path, Arrival)
+    return _read_records(path, Arrival)
 
 
 def read_requests(path: Path) -> list[dict[str, Any]]:
     """Return every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
     with path.open(encoding="utf-8") as lines:
         requests = (json.loads(line) for line in lines if line.endswith("\n"))
-        if path.stat().st_size > _LARGE:
+        if path.stat().st_size > _LARGE_FILE_BYTES:
             return [_interned(request) for request in requests]
         return list(requests)
 
@@ -353,13 +358,13 @@ def _interned(value: Any) -> Any:
     return [*map(_interned, value)] if isinstance(value, list) else value
 
 
-def _records(path: Path, shape: type[Record]) -> list[Record]:
+def _read_records(path: Path, shape: type[Record]) -> list[Record]:
     """Return a file's complete lines as records of this shape; none if the file is missing."""
     import msgspec  # the programs that only write a history do not need it
 
     if not path.exists():
         return []
-    if path.stat().st_size > _LARGE:
+    if path.stat().st_size > _LARGE_FILE_BYTES:
         return list(_line_by_line(path, shape))
     complete_lines = path.read_bytes().rpartition(b"\n")[0]
     # msgspec is ten times as fast, but too lenient. At any doubt, fall back to the reader that names the wrong line.

@@ -24,7 +24,7 @@ def one_line(error: BaseException) -> str:
     return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
 
 
-def refuse(lines: Iterable[str]) -> None:
+def raise_if_any(lines: Iterable[str]) -> None:
     """Raise PlatformError with one line for each problem, if there is any."""
     if problems := list(dict.fromkeys(lines)):
         raise PlatformError("\nchaosblink: ".join(problems))
@@ -51,9 +51,9 @@ class Instance:
         return host == self.address or host in names or host.split(".")[0] in names
 
 
-ENDPOINT = "endpoint"
+MANAGED_ENDPOINT = "endpoint"
 """The key of an entry, and the setting of its `Service`, that names a managed service. Its servers are out of reach."""
-FACTS = {
+SERVICE_GUARANTEES = {
     "data_may_stay": "the test data need not be removed",
     "administrator": "the account may run any command",
     "may_overwrite": "the writers may overwrite a key, so they need no check-and-set",
@@ -62,9 +62,9 @@ FACTS = {
     "takes_prepared_statements": "no pooler on the way breaks prepared statements",
 }
 """What a store's service may state about its servers. Unless it does, the clients assume the opposite."""
-LIBRARIES, NO_LIBRARY = "libraries", "none"
+LIBRARIES_SETTING, NO_LIBRARY = "libraries", "none"
 """The setting of a `Service` that lists the client libraries which the user cares about, and its value for none."""
-LISTED = "listed"
+HOST_LIST_SETTING = "listed"
 """The setting of a `Service` whose applications have a list of hosts, and search it for one that takes writes."""
 
 
@@ -89,7 +89,7 @@ class Service:
         return name in self.files or bool(self.settings.get(name))
 
     def states(self, fact: str) -> bool:
-        """Return whether the description states one of the `FACTS`."""
+        """Return whether the description states one of the `SERVICE_GUARANTEES`."""
         return self.settings.get(fact, "").lower() not in ("", "no", "false")
 
     @property
@@ -100,7 +100,7 @@ class Service:
     @property
     def entrances(self) -> list[tuple[str, int]]:
         """Each of its hosts with the port. A host is an address, or a name whose address may change."""
-        return entrances(self.address, self.port)
+        return split_hosts(self.address, self.port)
 
 
 Services = dict[str, Service]
@@ -112,7 +112,7 @@ def authority(address: str, port: int) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
-def entrances(hosts: str, port: int = 0) -> list[tuple[str, int]]:
+def split_hosts(hosts: str, port: int = 0) -> list[tuple[str, int]]:
     """Return each host of `a,b:5433,::1,[::2]:5433` with its own port, or else with `port`."""
     addresses = []
     for entry in filter(None, hosts.split(",")):
@@ -125,8 +125,8 @@ def entrances(hosts: str, port: int = 0) -> list[tuple[str, int]]:
     return addresses
 
 
-def joined(addresses: list[tuple[str, int]]) -> tuple[str, int]:
-    """Return the `address` and `port` of a service with these hosts and ports; the reverse of `entrances`."""
+def join_hosts(addresses: list[tuple[str, int]]) -> tuple[str, int]:
+    """Return the `address` and `port` of a service with these hosts and ports; the reverse of `split_hosts`."""
     port = addresses[0][1]
     return ",".join(host if own_port == port else authority(host, own_port) for host, own_port in addresses), port
 
@@ -143,13 +143,13 @@ def instance_at(instances: Iterable[Instance], host: str, port: int = 0) -> Inst
     return next(iter(candidates), None)
 
 
-def name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:
+def server_name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:
     """Return the name of `instance_at`, or the host itself if there is none."""
     instance = instance_at(instances, host, port)
     return instance.name if instance else host
 
 
-def reached_at(instances: Iterable[Instance], host: str, port: int) -> tuple[str, int]:
+def reachable_address(instances: Iterable[Instance], host: str, port: int) -> tuple[str, int]:
     """Return where this machine reaches a server that a peer has named, which differs if its port is published."""
     instance = instance_at(instances, host, port)
     if instance and port == instance.own_port and host != instance.address:

@@ -2,7 +2,7 @@
 
 A *component* is a kind of server, and it is *redundant* if it can lose one. The *journal* on disk has an entry for each
 fault, which is *open* until it is undone. Within `chaosblink run`, `mark` adds an event to the timeline of the round,
-which is one execution of the experiment. `failing` turns our errors into a failed probe.
+which is one execution of the experiment. `errors_fail_activity` turns our errors into a failed probe.
 
 Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
 """
@@ -18,7 +18,7 @@ from pathlib import Path
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import components
-from chaosblink.activities import detects_in_s, failing
+from chaosblink.activities import errors_fail_activity, failure_detection_s
 from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import Logins
 from chaosblink.components.server import Redundancy
@@ -26,7 +26,7 @@ from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import driver, journal
 from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.journal import GO, ROUND, awaited, mark
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms import Target, open_target
 from chaosblink.recording import traits
 from chaosblink.recording.files import HOLD
@@ -45,7 +45,7 @@ LONGEST_FAILOVER_S = 600.0
 """The most seconds to which the servers' own settings can extend that wait."""
 LONGEST_HOLD_S = 3600.0
 """Seconds for which `clients_are_served` waits for the run; no time to live is longer."""
-RESTS_FOR, LONGEST_REST_S = 5, 2.0
+REST_FACTOR, LONGEST_REST_S = 5, 2.0
 """A check of redundancy logs in to every server, which slows their recovery. It rests five times as long as it took."""
 
 
@@ -56,7 +56,7 @@ def steady(components: list[str], within: float | None = None) -> bool | str:
     """
     for component in components:
         try:
-            becomes_redundant(component, _patience(within))
+            becomes_redundant(component, _steady_within_s(within))
         except ActivityFailed as failed:
             return str(failed)
     return login_succeeds(within) or "no login succeeds"
@@ -70,7 +70,7 @@ def redundant(component: str, within: float | None = None) -> bool:
     One late answer does not matter: an experiment begins as soon as the platform is steady.
     """
     try:
-        becomes_redundant(component, _patience(within))
+        becomes_redundant(component, _steady_within_s(within))
     except ActivityFailed as failed:
         logger.warning(str(failed))
         return False
@@ -90,7 +90,7 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
 
 def wait_for_redundancy(component: str, within: float) -> str:
     """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
-    servers = _component(component)
+    servers = _servers_of(component)
     next_check_at = 0.0
     answers: list[Redundancy] = []
 
@@ -100,9 +100,9 @@ def wait_for_redundancy(component: str, within: float) -> str:
         if began < next_check_at:
             return False
         previous = answers[-1] if answers else None
-        answers.append(_redundant(servers, previous))
+        answers.append(_ask_and_record_redundancy(servers, previous))
         took_s = time.monotonic() - began
-        rest_s = min(RESTS_FOR * took_s, LONGEST_REST_S)
+        rest_s = min(REST_FACTOR * took_s, LONGEST_REST_S)
         next_check_at = began + took_s + rest_s
         return answers[-1].ok
 
@@ -118,14 +118,14 @@ def becomes_led(component: str, within: float = 30.0) -> float:
 
     Use it before an action on a new leader: full redundancy comes later.
     """
-    servers = _component(component)
+    servers = _servers_of(component)
     began = time.monotonic()
 
     def has_one_leader() -> bool:
         leaders = [each for each in servers.instances() if servers.role(each) in components.LEADING]
         return len(leaders) == 1
 
-    with failing():
+    with errors_fail_activity():
         until(has_one_leader, within, f"{component} has a leader", every=0.1)
     mark("mark", {"text": f"{component} has one leader"})
     return round(time.monotonic() - began, 3)
@@ -137,7 +137,7 @@ def another_leads(component: str, within: float = 30.0) -> bool:
     Use it to hold a fault for as long as a failover takes.
     """
     target = _target()
-    servers = _component(component)
+    servers = _servers_of(component)
     open_faults = map(journal.load, journal.open_faults(target))
     hit = {victim.instance for fault in open_faults for victim in fault.victims}
 
@@ -157,7 +157,7 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 
     It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
     """
-    detects_s = detects_in_s(Path(os.environ.get(ROUND, "")), component)
+    detects_s = failure_detection_s(Path(os.environ.get(ROUND, "")), component)
     servers_need_s = min(2 * detects_s, LONGEST_FAILOVER_S)
     has_failed_over = another_leads(component, max(within, FAILOVER_S, servers_need_s))
     if has_failed_over and (electors := components.KNOWN[component].elected_by):
@@ -173,7 +173,7 @@ def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     open_faults = map(journal.load, journal.open_faults(_target()))
     deadly_faults = [fault for fault in open_faults if traits.holds_down(fault.fault, fault.arguments)]
     dead = {victim.instance for fault in deadly_faults for victim in fault.victims}
-    servers = _component(electors)
+    servers = _servers_of(electors)
 
     def announced() -> bool:
         named_leaders = (servers.answer(each).views.values() for each in servers.instances())
@@ -193,7 +193,7 @@ def clients_are_served() -> bool:
     # Only the run sees its clients. We ask it by creating one file, and it answers by writing another.
     answer = Path(os.environ[ROUND], HOLD)
     awaited(answer).touch()
-    with failing():
+    with errors_fail_activity():
         until(answer.exists, LONGEST_HOLD_S, "the run lets the fault end", every=0.1)
     return not text_files.read_json(answer)["unserved"]
 
@@ -204,14 +204,14 @@ def runs_again(within: float = BACK_OFF_S) -> float:
     began = time.monotonic()
     kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
     kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
-    with failing():
+    with errors_fail_activity():
         until(lambda: not any(driver.traces(target, each) for each in kills), within, "the victim runs", every=0.5)
     return round(time.monotonic() - began, 3)
 
 
 def healthy(component: str) -> bool:
     """Return whether every instance of `component` reports that it is healthy."""
-    servers = _component(component)
+    servers = _servers_of(component)
     unhealthy = [instance.name for instance in servers.instances() if not servers.healthy(instance)]
     if unhealthy:
         logger.warning(f"not healthy: {', '.join(unhealthy)}")
@@ -225,36 +225,38 @@ def login_succeeds(within: float | None = None) -> bool:
     """
     logins = workload.logins(_target())
     try:
-        return not logins.offered or until(lambda: _logged_in(logins), _patience(within), "a login succeeds", every=0.5)
+        return not logins.offered or until(
+            lambda: _try_login(logins), _steady_within_s(within), "a login succeeds", every=0.5
+        )
     except Timeout:
         return False
 
 
 def nothing_left() -> bool:
     """Return whether the journal has no open fault, and the victims no trace of an earlier one."""
-    with failing():
+    with errors_fail_activity():
         left = driver.residue(_target())
     for line in left:
         logger.warning(line)
     return not left
 
 
-def _logged_in(logins: Logins) -> bool:
+def _try_login(logins: Logins) -> bool:
     if why := logins.try_one():
         logger.warning(f"the login failed: {why}")
     return not why
 
 
-def _redundant(servers: components.Server, before: Redundancy | None = None) -> Redundancy:
+def _ask_and_record_redundancy(servers: components.Server, before: Redundancy | None = None) -> Redundancy:
     """Ask, and write the answer to the timeline and the log if it differs from the one before."""
     answer = servers.redundant()
-    if answer != before and not servers.service.has(ENDPOINT):  # an endpoint shows no redundancy
+    if answer != before and not servers.service.has(MANAGED_ENDPOINT):  # an endpoint shows no redundancy
         mark("redundant", {"component": servers.name, "redundant": answer.ok, "why": answer.why})
         logger.info(f"{servers.name} is {'' if answer.ok else 'not '}redundant: {answer.why}")
     return answer
 
 
-def _patience(within: float | None) -> float:
+def _steady_within_s(within: float | None) -> float:
     """Return `within`, or else the seconds that a steady state may take to show on this platform."""
     if within is not None:
         return within
@@ -262,13 +264,13 @@ def _patience(within: float | None) -> float:
     return STEADY_IN_CLUSTER_S if runs_in_pods else STEADY_WITHIN_S
 
 
-def _component(name: str) -> components.Server:
-    with failing():
+def _servers_of(name: str) -> components.Server:
+    with errors_fail_activity():
         return components.of(_target(), name)
 
 
 def _target() -> Target:
-    with failing():
+    with errors_fail_activity():
         return open_target()
 
 

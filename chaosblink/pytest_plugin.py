@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from .testing.chaos import Calls, Chaos
+    from .testing.chaos import Chaos, CurrentTest
 
-UNDER_WAY = "chaosblink_session"
+ENCLOSING_RUN = "chaosblink_session"
 """The attribute of pytest's configuration with the `chaosblink run` after whose rounds the tests run."""
-SHARED = pytest.StashKey[Path]()
+SESSION_FOLDER = pytest.StashKey[Path]()
 """The folder that a session shares with its xdist workers and its runs. It exists only once it is needed."""
-_CALLS: pytest.StashKey[Calls] = pytest.StashKey()
+_CALLS: pytest.StashKey[CurrentTest] = pytest.StashKey()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -45,25 +45,27 @@ def pytest_configure(config: pytest.Config) -> None:
     """Name the shared folder; only the process that sees all results writes the report."""
     config.addinivalue_line("markers", "chaos: injects faults; every test that uses the fixture `chaos` gets it")
     if worker := getattr(config, "workerinput", None):
-        config.stash[SHARED] = Path(worker[__name__])
+        config.stash[SESSION_FOLDER] = Path(worker[__name__])
     else:
-        config.stash[SHARED] = Path(tempfile.gettempdir(), f"chaosblink-pytest-{os.urandom(12).hex()}")
+        config.stash[SESSION_FOLDER] = Path(tempfile.gettempdir(), f"chaosblink-pytest-{os.urandom(12).hex()}")
         config.pluginmanager.register(_Reporter())
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:
     """Give an xdist worker the shared folder."""
-    node.workerinput[__name__] = str(node.config.stash[SHARED])
+    node.workerinput[__name__] = str(node.config.stash[SESSION_FOLDER])
 
 
 @pytest.fixture(scope="session")
 def chaos(pytestconfig: pytest.Config) -> Chaos:
     """Inject faults under load: `chaos.run(EXPERIMENT)`, or `with chaos.during(EXPERIMENT) as fault`."""
-    from .testing.chaos import Calls, Chaos
+    from .testing.chaos import Chaos, CurrentTest
 
-    calls = pytestconfig.stash.setdefault(_CALLS, Calls())
-    return Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None), calls=calls)
+    calls = pytestconfig.stash.setdefault(_CALLS, CurrentTest())
+    return Chaos(
+        pytestconfig, pytestconfig.stash[SESSION_FOLDER], getattr(pytestconfig, ENCLOSING_RUN, None), calls=calls
+    )
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -79,7 +81,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     """Note which experiment a test is about, and add its rounds to a failure."""
     report = (yield).get_result()
-    if hasattr(item.config, UNDER_WAY):
+    if hasattr(item.config, ENCLOSING_RUN):
         vars(report)["chaos_experiment"] = str(getattr(getattr(item, "cls", None), "experiment", ""))
     if _CALLS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
         item.config.stash[_CALLS].annotate(item, report)
@@ -112,14 +114,14 @@ class _Reporter:
 
     def _conclude(self, session: pytest.Session, fail: Callable[[str, str], None]) -> None:
         self._concluded = True
-        shared = session.config.stash[SHARED]
-        under_way = getattr(session.config, UNDER_WAY, None)
+        shared = session.config.stash[SESSION_FOLDER]
+        under_way = getattr(session.config, ENCLOSING_RUN, None)
         if not under_way and not shared.exists():  # no test has used the fixture
             return
         from .testing import conclusion
 
         if under_way:
-            conclusion.record(under_way.folder, self._reports)
+            conclusion.record_in_enclosing_run(under_way.folder, self._reports)
         else:
             session.exitstatus, self._summary = conclusion.conclude(shared, self._reports, session.exitstatus, fail)
 

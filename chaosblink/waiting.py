@@ -36,7 +36,7 @@ def until(condition: Callable[[], T], within: float, what: str, every: float = 0
         raise Timeout(f"{what}: not within {within:g} s (last answer: {last})") from None
 
 
-def require(condition: Callable[[], T], within: float, what: str, every: float = 0.1) -> T:
+def wait_or_fail(condition: Callable[[], T], within: float, what: str, every: float = 0.1) -> T:
     """Wait like `until`, where a missed deadline means that the platform cannot go on: PlatformError."""
     try:
         return until(condition, within, what, every)
@@ -45,7 +45,7 @@ def require(condition: Callable[[], T], within: float, what: str, every: float =
 
 
 @contextmanager
-def repeated(
+def repeating_in_background(
     chore: Callable[[], None], every: float, *ignored: type[Exception], ends_within: float = 0
 ) -> Iterator[None]:
     """Do a chore in the background every so many seconds, also after an `ignored` error.

@@ -16,7 +16,7 @@ from gevent.pool import Pool
 from identity_user import IdentityUser
 from locust import User, task
 
-from chaosblink.history import Arrival, ArrivalOutcome, Event, write_lines
+from chaosblink.history import Arrival, ArrivalOutcome, Event, append_records
 from chaosblink.recording.files import ARRIVALS, TIMELINE
 from chaosblink.system.child_process import take_precedence
 
@@ -96,4 +96,4 @@ class Arrivals(User):
 
     def _write(self, name: str, line: Arrival | Event) -> None:
         if self._options.logins:
-            write_lines(Path(self._options.logins).with_name(name), [line])
+            append_records(Path(self._options.logins).with_name(name), [line])

@@ -11,7 +11,7 @@ from typing import Any
 from locust import events
 
 from chaosblink.clients.request_kinds import RequestKinds
-from chaosblink.history import OWN_LOAD, Operation, Outcome, write_lines
+from chaosblink.history import USER_LOCUSTFILE_PATH, Operation, Outcome, append_records
 
 DEADLINE_MS = 5000
 """A slower request has failed, as a login has. Otherwise a request that hangs would hide an outage."""
@@ -33,8 +33,8 @@ def _record(
     outcome: Outcome = "fail" if reason else "ok"
     start, label = end - int(ms * 1e6), f"locustfile-{next(_NUMBERS)}"
     kind = _KINDS.of(str(request_type), str(name))
-    request = Operation(OWN_LOAD, "read", label, start, start, end, outcome, reason, request=kind)
-    write_lines(Path(os.environ["OWN_HISTORY"]), [request])
+    request = Operation(USER_LOCUSTFILE_PATH, "read", label, start, start, end, outcome, reason, request=kind)
+    append_records(Path(os.environ["OWN_HISTORY"]), [request])
 
 
 def _reason(exception: BaseException, response: object) -> str:

@@ -18,11 +18,11 @@ from typing import Any
 import click
 
 from blinkchamber.cli.options import values_options
-from chaosblink.cli.options import clear_errors_of
+from chaosblink.cli.options import one_line_errors_for
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding import known
 from chaosblink.recording.files import PAGE
-from chaosblink.runs.rates import MOST_LOAD
+from chaosblink.runs.rates import MAX_LOAD
 from chaosblink.system import subject, terminal, text_files
 from chaosblink.system.digests import slow_digest
 from chaosblink.system.interrupts import undisturbed
@@ -44,7 +44,7 @@ _POSITIVE = click.IntRange(1)
 @click.option("--only", multiple=True, metavar="EXPERIMENT", help="Leave out all other experiments (repeatable).")
 @click.option(
     "--load",
-    type=click.IntRange(parts.LOAD, MOST_LOAD),
+    type=click.IntRange(parts.LOAD, MAX_LOAD),
     default=parts.LOAD,
     show_default=True,
     help="The gate's requests a second.",
@@ -66,7 +66,7 @@ _POSITIVE = click.IntRange(1)
 @click.option("--shard", type=(_POSITIVE, _POSITIVE), metavar="NUMBER COUNT", help="Run one share of --night's steps.")
 @click.option("--page-only", is_flag=True, help="Run nothing, and judge the steps that --night has.")
 @click.option("--prune", type=_POSITIVE, metavar="N", help="Run nothing, and remove old nights except the last N.")
-@clear_errors_of("nightly", "the same command goes on from here")
+@one_line_errors_for("nightly", "the same command goes on from here")
 @values_options
 def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
     """Run these parts or groups of a night [default: platform], and write one page.

@@ -19,9 +19,9 @@ from math import ceil
 import click
 
 from chaosblink.experiments import experiment
-from chaosblink.experiments.experiment import DEFAULT, Experiment
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.instances import PlatformError
-from chaosblink.runs.rates import QUARTER, USUAL_LOAD
+from chaosblink.runs.rates import QUARTER_PACE, USUAL_LOAD
 from chaosblink.system import limits
 from nightly import shards
 
@@ -128,7 +128,7 @@ class Experiments(Part):
 
     def options(self, size: Size) -> list[str]:
         """Return its options of `chaosblink run`. A gate also fixes the probers' pace, or times would not compare."""
-        fixed = [f"--load={size.load}", f"--set=rates.pace={QUARTER}"] if self.is_gate else []
+        fixed = [f"--load={size.load}", f"--set=rates.pace={QUARTER_PACE}"] if self.is_gate else []
         where = ["--target=kind"] if self.on_kind else ["--target=local", f"--name={NAME}"]
         optional = [] if self.is_gate else ["--if-possible"]
         return ["--strict", *optional, *where, *fixed, f"--set=vault.product={self.vault}"]
@@ -164,11 +164,11 @@ class Experiments(Part):
 
 @cache
 def _every() -> list[Experiment]:
-    return list(experiment.every(lambda line: click.echo(line, err=True)))
+    return list(experiment.read_installed(lambda line: click.echo(line, err=True)))
 
 
 def _is_default(each: Experiment) -> bool:
-    return DEFAULT in each.tags
+    return DEFAULT_TAG in each.tags
 
 
 _NO_SKIPS = "env CHAOSBLINK_NO_SKIPS="

@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from chaosblink.cli.showing import UNDO
+from chaosblink.cli.showing import REVERT_STEP
 from chaosblink.experiments import methods
 from chaosblink.judgement import kinds
 from chaosblink.system.locations import EXPERIMENTS
@@ -32,7 +32,7 @@ def written_out(file: Path) -> str:
     """Return the text that the file should have."""
     head = re.sub(r", written_out: '\w+'|method: \[\]\n", "", file.read_text().partition(f"\n{HEADING}")[0])
     content = yaml.safe_load(head)
-    whole = methods.completed(content) | {"rollbacks": [UNDO]}
+    whole = methods.with_all_steps(content) | {"rollbacks": [REVERT_STEP]}
     head = re.sub(r"(?m)^(extensions: .*)\}\]$", rf"\1, written_out: '{methods.checksum(whole)}'}}]", head)
     note = NOTE.format(method=kinds.extension(content)["method"], name=file.stem)
     parts = [_dumped({key: whole[key]}) for key in methods.WRITTEN_OUT]

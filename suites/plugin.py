@@ -20,9 +20,9 @@ import pytest
 from chaosblink import components
 from chaosblink.experiments import plan
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.experiments.options import JUDGING, Options
+from chaosblink.experiments.options import JUDGING_OPTIONS, Options
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
-from chaosblink.pytest_plugin import SHARED, UNDER_WAY
+from chaosblink.pytest_plugin import ENCLOSING_RUN, SESSION_FOLDER
 from chaosblink.system import scalars
 from chaosblink.waiting import Timeout
 from suites.sentences import sentence_of
@@ -38,7 +38,7 @@ WITH_KILLS = pytest.StashKey[bool]()
 _INHERITED_LOCK = pytest.StashKey[ExitStack]()
 _NEXT_HOLDER = pytest.StashKey[pytest.Item]()
 """A disturbing test hands its exclusive lock to the next one; these keys hold that lock and that test."""
-CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
+CHOICES = [option for option in fields(Options) if option.name not in JUDGING_OPTIONS]
 """Options of a chaos run that a suite knows as well."""
 SUITES = Path(__file__).parent
 
@@ -102,13 +102,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     workers would wait for them. The kills follow conformance. Recordings keep the platform, so they are last.
     """
     chosen: list[str] = []
-    under_way = getattr(config, UNDER_WAY, None)
+    under_way = getattr(config, ENCLOSING_RUN, None)
     if under_way:  # it holds the platform, so that no conformance test can run beside it
         chosen, items[:] = under_way.experiments, [item for item in items if not _uses_platform(item)]
     elif any(map(_experiment, items)):  # reading all experiments takes a second
         with _refusals():
             options = _options(config)
-            chosen = [each.name for each in plan.ordered(_chosen(options, warnings.warn), options.seed)]
+            chosen = [each.name for each in plan.in_run_order(_chosen(options, warnings.warn), options.seed)]
 
     def order(item: pytest.Item) -> tuple[int, int]:
         if _disturbs(item):
@@ -156,7 +156,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         if item.config.stash[WITH_KILLS] and not _injects_faults(item):
             from chaosblink.testing import command
 
-            held.enter_context(command.turn(item.config.stash[SHARED], alone=False))
+            held.enter_context(command.session_lock(item.config.stash[SESSION_FOLDER], alone=False))
             held.enter_context(job.shared(target))
         if _INHERITED_LOCK in item.stash:
             held.push(item.stash[_INHERITED_LOCK])
@@ -179,15 +179,17 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 @pytest.fixture(scope="session")
 def session(request: pytest.FixtureRequest) -> Iterator[Session]:
     """The run: holds the platform's lock, its plan and its folder. Exit code 2 when the platform cannot be used."""
-    if under_way := getattr(request.config, UNDER_WAY, None):
+    if under_way := getattr(request.config, ENCLOSING_RUN, None):
         yield under_way
         return
-    from chaosblink.runs.run import opened  # no worker of a conformance run needs its imports
+    from chaosblink.runs.run import open_session  # no worker of a conformance run needs its imports
 
     options, progress = _options(request.config), _progress(request.config)
     with _refusals():
         chosen = _chosen(options, progress)
-        with opened(_opened(request.config), chosen, options, progress, request.config.getoption("--run-dir")) as run:
+        with open_session(
+            _opened(request.config), chosen, options, progress, request.config.getoption("--run-dir")
+        ) as run:
             yield run
 
 

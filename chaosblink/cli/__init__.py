@@ -17,13 +17,13 @@ from chaosblink.cli import (
     signoff_commands,
     watch_command,
 )
-from chaosblink.cli.help_page import ByTask, Tasks
+from chaosblink.cli.help_page import CommandsByTask, GroupListedByTask
 from chaosblink.system import environment, terminal
 from chaosblink.system.locations import ROOT, RUNS
 from chaosblink.system.ownership import give_back_at_exit
 from chaosblink.system.version import UNKNOWN, commit
 
-TASKS: Tasks = {
+TASKS: CommandsByTask = {
     "Test your servers": {
         cluster_commands.describe: "Print a first file for --platform.",
         conformance_command.conformance: "Say whether your servers are ready to fail over.",
@@ -59,7 +59,7 @@ def _print_version(context: click.Context, _option: click.Parameter, asked: bool
         context.exit()
 
 
-@click.group(cls=ByTask, tasks=TASKS, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=GroupListedByTask, tasks=TASKS, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--version",
     is_flag=True,

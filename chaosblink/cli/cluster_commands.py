@@ -13,8 +13,8 @@ from pathlib import Path
 
 import click
 
-from chaosblink.cli.conformance_command import FROM
-from chaosblink.cli.options import name_option, platform_option, progress
+from chaosblink.cli.conformance_command import FROM_HELP
+from chaosblink.cli.options import name_option, platform_option, progress_printer
 from chaosblink.platforms import CONTEXT, NAME_A_FILE, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import traits
@@ -39,7 +39,7 @@ class _Rights(click.Choice):
     "--engine", type=click.Choice(["docker", "podman"]), help="The container engine [default: the first that answers]."
 )
 @click.option("--ssh", default="", metavar="HOST", help="The machine that runs the containers [default: this one].")
-@click.option("--from", "address", default="", metavar="ADDRESS", help=f"{FROM}.")
+@click.option("--from", "address", default="", metavar="ADDRESS", help=f"{FROM_HELP}.")
 def describe(
     name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str, address: str = ""
 ) -> None:
@@ -65,9 +65,9 @@ def describe(
         return
     cluster_is_chosen = os.environ.get(CONTEXT) or os.environ.get(TARGET) == "kind" or names.in_pod()
     if engine_options or not cluster_is_chosen:
-        from chaosblink.cli import finding
+        from chaosblink.cli import server_search
 
-        click.echo(finding.described(engine_options))
+        click.echo(server_search.describe_only_candidate(engine_options))
         return
     from chaosblink.discovery.pods import described
     from chaosblink.platforms.kubernetes.api import connect
@@ -91,7 +91,7 @@ def check(name: str, file: Path | None, yes: bool = False) -> None:
         raise PlatformError("name the file with --platform FILE; `chaosblink describe` prints a first one")
     from chaosblink.runs import from_file
 
-    sys.exit(from_file.check(name, file, progress(), yes))
+    sys.exit(from_file.check(name, file, progress_printer(), yes))
 
 
 @click.command()
@@ -143,7 +143,7 @@ def disallow(name: str) -> None:
 
     api = connect(name)
     described_rights.revoke(api)
-    allowing.disallow(api, progress())
+    allowing.disallow(api, progress_printer())
 
 
 @click.command()
@@ -156,4 +156,4 @@ def fetch(name: str, image: str) -> None:
     from chaosblink.runs import jobs
 
     api = connect(name)
-    jobs.fetch(api, image or agents_image(api), name_prefix="", progress=progress())
+    jobs.fetch(api, image or agents_image(api), name_prefix="", progress=progress_printer())

@@ -21,14 +21,14 @@ def script(command: click.Command, shell: str) -> str:
     return str(completion.source_template % completion.source_vars())
 
 
-def experiments(_context: click.Context, _parameter: click.Parameter, typed: str) -> list[CompletionItem]:
+def experiment_names(_context: click.Context, _parameter: click.Parameter, typed: str) -> list[CompletionItem]:
     """Complete the name of an installed experiment."""
     from chaosblink.experiments import experiment
 
-    return matching(list(experiment.known()), typed)
+    return completions_among(list(experiment.installed_files()), typed)
 
 
-def matching(names: list[str], typed: str) -> list[CompletionItem]:
+def completions_among(names: list[str], typed: str) -> list[CompletionItem]:
     """Return the names that begin with what the user has typed."""
     return [CompletionItem(name) for name in names if name.startswith(typed)]
 

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from chaosblink.cli.options import name_option, verbose_option
-from chaosblink.instances import PlatformError, refuse
+from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms import NAME_A_FILE, Target
 from chaosblink.recording import run_facts
 from chaosblink.recording.rule_results import FAIL
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from chaosblink.platforms.file.platform_file import Parts
     from chaosblink.report.readiness import ConformanceReport
 
-FROM = "Find the servers from one URL, or env:VARIABLE with one"
+FROM_HELP = "Find the servers from one URL, or env:VARIABLE with one"
 
 
 class _ClearsOutput(click.Command):
@@ -76,7 +76,7 @@ def _single_option(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
 
 @click.command(cls=_ClearsOutput)
 @name_option
-@click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM} (repeatable).")
+@click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM_HELP} (repeatable).")
 @click.option(
     "--platform",
     "platforms",
@@ -184,7 +184,7 @@ def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
     )
     try:
         if isinstance(source, Path):
-            yield _apply_rules_to(name, source, _with_rules(source), {}, blank)
+            yield _apply_rules_to(name, source, _entries_with_rules(source), {}, blank)
             return
         for discovered in from_address.clusters(source):
             named = replace(blank, cluster=discovered.name or shown)
@@ -207,12 +207,16 @@ def _apply_rules_to(
     from chaosblink.conformance.live import apply_rules
     from chaosblink.conformance.rule_outcome import NO_ANSWER
 
-    with _own_environment(variables), _opened(name, file, parts) as (target, options), passwords.tried_once():
+    with (
+        _isolated_environment(variables),
+        _open_read_only(name, file, parts) as (target, options),
+        passwords.tried_once(),
+    ):
         results = apply_rules(target)
         servers = [each.name for each in target.instances()]
     nothing_answers = {each.component for each in results if each.why == NO_ANSWER} == parts.keys()
     if nothing_answers:
-        refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
+        raise_if_any(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
     seconds = (_now() - blank.began).total_seconds()
     return replace(blank, results=results, servers=servers, options=options + blank.options, seconds=seconds)
 
@@ -222,7 +226,7 @@ def _now() -> datetime.datetime:
 
 
 @contextmanager
-def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
+def _isolated_environment(variables: Mapping[str, str]) -> Iterator[None]:
     """Keep one cluster's passwords and TLS settings from the next."""
     ours = dict(os.environ)
     callers = dict(CALLERS)  # the user's original environment, from which accounts are read
@@ -235,7 +239,7 @@ def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
         CALLERS.update(callers)
 
 
-def _with_rules(file: Path) -> Parts:
+def _entries_with_rules(file: Path) -> Parts:
     """Return only the entries that have rules, so that no other server or secret is touched."""
     from chaosblink import components
     from chaosblink.conformance.live import rules_of
@@ -249,7 +253,7 @@ def _with_rules(file: Path) -> Parts:
 
 
 @contextmanager
-def _opened(name: str, file: Path | None, parts: Parts) -> Iterator[tuple[Target, str]]:
+def _open_read_only(name: str, file: Path | None, parts: Parts) -> Iterator[tuple[Target, str]]:
     """Yield the target, and the option that selects its Kubernetes cluster."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-accounts-") as private:
         if parts.in_cluster:

@@ -21,7 +21,7 @@ from typing import Any, NoReturn
 import click
 
 from chaosblink import __version__
-from chaosblink.cli.options import BAD_INPUT, clear_errors
+from chaosblink.cli.options import EXIT_BAD_INPUT, one_line_errors
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import redaction, terminal
@@ -31,18 +31,18 @@ from chaosblink.system.text_files import FULL, REMEDIES, unwritten
 from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout
 
-NO_ANSWER = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
+_NO_ANSWER_EXCEPTIONS = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
 """Exceptions of client libraries (psycopg, redis, hvac, requests, httpx) for a server that does not answer."""
-DIAGNOSES = ("status", "doctor")
+DIAGNOSTIC_COMMANDS = ("status", "doctor")
 """Commands that a plug-in may add, and that say more about an error."""
-FULL_BELOW = 2**20
+FULL_BELOW_BYTES = 2**20
 """Bytes: a disk with less free space counts as full."""
 
 
-class CommandLine(click.Group):
+class OneLineErrorGroup(click.Group):
     """A group of commands; an unforeseen error becomes one line that names a file with the details."""
 
-    def __init__(self, *arguments: Any, guard: Callable[..., Any] = clear_errors, **options: Any) -> None:
+    def __init__(self, *arguments: Any, guard: Callable[..., Any] = one_line_errors, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._guard = guard
 
@@ -55,7 +55,7 @@ class CommandLine(click.Group):
         redaction.learn_from_caller(sys.argv[1:])
         terminal.hide_secrets()
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
-            signal.signal(signal.SIGHUP, _hang_up)
+            signal.signal(signal.SIGHUP, _on_hang_up)
         threading.excepthook = lambda failed: _print_error(failed.exc_value, self.advisable())
         try:
             try:
@@ -65,15 +65,15 @@ class CommandLine(click.Group):
                     sys.stdout.flush()  # a failure at the interpreter's exit prints a traceback
         except Exception as error:
             _print_error(error, self.advisable())
-            _drop_unwritten()
-            sys.exit(BAD_INPUT)
+            _discard_unwritable_output()
+            sys.exit(EXIT_BAD_INPUT)
 
     def advisable(self) -> Container[str]:
         """Return the commands of `chaosblink` that an error's line may recommend."""
-        return DIAGNOSES
+        return DIAGNOSTIC_COMMANDS
 
 
-def _drop_unwritten() -> None:
+def _discard_unwritable_output() -> None:
     """Discard buffered output that cannot be written: the interpreter would try again and end with exit code 120."""
     for stream in filter(None, (sys.stdout, sys.stderr)):
         try:
@@ -88,7 +88,7 @@ def _discard(descriptor: int) -> None:
         os.dup2(nowhere.fileno(), descriptor)
 
 
-def _hang_up(_number: int, _frame: object) -> NoReturn:
+def _on_hang_up(_number: int, _frame: object) -> NoReturn:
     """End as after Ctrl-C when the terminal closes; discard further output, because writing it would fail."""
     for stream in (1, 2):
         was_the_terminal = stat.S_ISCHR(os.fstat(stream).st_mode) and not os.isatty(stream)  # a device, but no tty now
@@ -102,14 +102,14 @@ def _print_error(error: BaseException | None, commands: Container[str]) -> None:
     if not isinstance(error, Exception) or (isinstance(error, OSError) and error.errno == errno.EPIPE):
         return  # a thread that was told to end, or a closed pipe
     try:
-        line = foreseen(error, commands) or _unforeseen(error)
+        line = known_error_line(error, commands) or _unknown_error_line(error)
     except Exception as another:  # print one line here too, no traceback
         line = f"unforeseen: {type(error).__name__}, and its details are lost: {type(another).__name__}"
     with contextlib.suppress(OSError):
         click.echo(f"chaosblink: {line}", err=True)
 
 
-def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
+def known_error_line(error: BaseException, commands: Container[str] = DIAGNOSTIC_COMMANDS) -> str:
     """Return cause and next step of an error that the user can fix; empty for any other.
 
     The next step names `status` and `doctor` only if they are among the `commands` that are installed.
@@ -120,7 +120,7 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
     if isinstance(error, Timeout):
         return f"{error}; {diagnosis} says what is missing"
     class_names = {kind.__name__ for kind in type(error).__mro__}  # by name, so that we need not import the libraries
-    if NO_ANSWER & class_names:
+    if _NO_ANSWER_EXCEPTIONS & class_names:
         return f"a server does not answer ({_summary(error)}): {diagnosis} says which"
     if platform.system() != "Linux" and _is_only_on_linux(error):
         return f"this command needs Linux, and this is {platform.system()}: run it on a Linux machine"
@@ -173,10 +173,10 @@ def _full_disks() -> str:
     standard_output = Path("/proc/self/fd/1").resolve()
     places = {nearest(place.absolute()) for place in (RUNS, state_root(), Path(tempfile.gettempdir()), standard_output)}
     disks = [(str(place), shutil.disk_usage(place)) for place in sorted(places)]
-    return " and ".join(place for place, disk in disks if disk.total and disk.free < FULL_BELOW) or "a file"
+    return " and ".join(place for place, disk in disks if disk.total and disk.free < FULL_BELOW_BYTES) or "a file"
 
 
-def _unforeseen(error: BaseException) -> str:
+def _unknown_error_line(error: BaseException) -> str:
     """Return a line that names the file with the details, or the details where no file can be written."""
     details = f"chaosblink {__version__} ({commit()}), Python {sys.version.split()[0]}\n"
     details += without_secrets("".join(traceback.format_exception(error)))

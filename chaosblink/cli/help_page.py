@@ -10,13 +10,13 @@ from typing import Any
 import click
 import cloup
 
-from chaosblink.cli.errors import CommandLine
+from chaosblink.cli.errors import OneLineErrorGroup
 from chaosblink.system import plugins
 
-Tasks = Mapping[str, Mapping[click.Command, str]]
+CommandsByTask = Mapping[str, Mapping[click.Command, str]]
 """Commands by task, each with its line, which fits a terminal of 80 columns."""
-OTHERS = "Other commands"
-SUBJECTS = {
+_OTHER_COMMANDS = "Other commands"
+RUN_OPTION_GROUPS = {
     "Common options": ("--list", "--rounds", "--all", "--seed", "--verbose"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
@@ -28,13 +28,13 @@ SUBJECTS = {
 """The options of `run`. Any other is under "Other options"."""
 
 
-class ByTask(CommandLine):
+class GroupListedByTask(OneLineErrorGroup):
     """A group whose help lists its commands by task, together with those of `chaosblink.commands`.
 
-    Such an entry point is a click command, or `Tasks`. A command that has the name of an earlier one takes its place.
+    Such an entry point is a click command, or `CommandsByTask`. A command replaces an earlier one of the same name.
     """
 
-    def __init__(self, *arguments: Any, tasks: Tasks, **options: Any) -> None:
+    def __init__(self, *arguments: Any, tasks: CommandsByTask, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._tasks = tasks
         # Remove click's attribute, so that the property below applies. Plug-ins import this package, so we can load
@@ -42,12 +42,12 @@ class ByTask(CommandLine):
         del self.commands
 
     @cached_property
-    def _all_tasks(self) -> list[Tasks]:
+    def _all_tasks(self) -> list[CommandsByTask]:
         """Our own commands, and then those of each plug-in."""
         all_tasks = [self._tasks]
         for added in plugins.every("commands").values():
             is_single_command = isinstance(added, click.Command)
-            all_tasks.append({OTHERS: {added: ""}} if is_single_command else added)
+            all_tasks.append({_OTHER_COMMANDS: {added: ""}} if is_single_command else added)
         return all_tasks
 
     @cached_property
@@ -82,8 +82,8 @@ class ByTask(CommandLine):
                 formatter.write_dl([(name.ljust(width), line) for name, line in lines.items()])
 
 
-class BySubject(cloup.Command):
-    """A command whose help lists its options as `SUBJECTS` and its own `subjects` do."""
+class CommandWithOptionGroups(cloup.Command):
+    """A command whose help lists its options as `RUN_OPTION_GROUPS` and its own `subjects` do."""
 
     def __init__(
         self,
@@ -95,9 +95,9 @@ class BySubject(cloup.Command):
         by_flag: dict[str, Any] = {flag: each for each in params for flag in each.opts}
         own_subjects = subjects or {}
         grouped = []
-        for subject in {**SUBJECTS, **own_subjects}:
+        for subject in {**RUN_OPTION_GROUPS, **own_subjects}:
             group = cloup.OptionGroup(subject)
-            for flag in (*SUBJECTS.get(subject, ()), *own_subjects.get(subject, ())):
+            for flag in (*RUN_OPTION_GROUPS.get(subject, ()), *own_subjects.get(subject, ())):
                 by_flag[flag].group = group
                 grouped.append(by_flag[flag])
         others = [each for each in params if each not in grouped]

@@ -21,13 +21,13 @@ from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 from chaosblink.system import scalars, subject
 from chaosblink.system.terminal import VERBOSE
 
-BAD_INPUT = 2
+EXIT_BAD_INPUT = 2
 """The exit code if a command could not do its work."""
-ECHO_S = 2.0
+_REPEATED_SIGNAL_S = 2.0
 """Seconds within which tox, make or `timeout` pass on a signal that this process has already received."""
 
 
-def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+def one_line_errors_for(program: str, interrupted: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Return a decorator that turns PlatformError into one line and exit code 2, and treats SIGTERM as Ctrl-C.
 
     `interrupted` is printed after an interrupt.
@@ -43,7 +43,7 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
                 click.echo(f"{program}: {error}", err=True)
                 if error.log_tail:
                     click.echo(f"last lines of its log:\n{error.log_tail}", err=True)
-                sys.exit(BAD_INPUT)
+                sys.exit(EXIT_BAD_INPUT)
             except KeyboardInterrupt:
                 click.echo(f"{program}: interrupted; {interrupted}", err=True)
                 sys.exit(130)  # as a shell reports Ctrl-C
@@ -53,17 +53,17 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
     return clear
 
 
-clear_errors = clear_errors_of("chaosblink", "cleaned up")
+one_line_errors = one_line_errors_for("chaosblink", "cleaned up")
 
 
 def _interrupt_once() -> None:
-    """Raise KeyboardInterrupt for SIGINT and SIGTERM. Ignore a repeat within ECHO_S, which would abort the clean-up."""
+    """Raise KeyboardInterrupt for SIGINT and SIGTERM. Ignore an immediate repeat, which would abort the clean-up."""
     quiet_until = 0.0
 
     def interrupt(_number: int, _frame: object) -> None:
         nonlocal quiet_until
         if time.monotonic() >= quiet_until:
-            quiet_until = time.monotonic() + ECHO_S
+            quiet_until = time.monotonic() + _REPEATED_SIGNAL_S
             raise KeyboardInterrupt
 
     signal.signal(signal.SIGTERM, interrupt)
@@ -91,20 +91,20 @@ class Duration(click.ParamType):
         return seconds
 
 
-def to_environment(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:
+def export_option_as(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:
     """Return a callback that exports an option while the command runs, so that child processes have it too."""
 
     def keep(context: click.Context, _option: click.Parameter, chosen: str | None) -> None:
         if chosen:
-            set_until_closed(context, variable, chosen)
+            set_env_during_command(context, variable, chosen)
         # TARGET is the kind of platform. To name a cluster's context implies that it is not the local one.
         if variable == CONTEXT and chosen and os.environ.get(TARGET, "local") == "local":
-            set_until_closed(context, TARGET, "kubernetes")
+            set_env_during_command(context, TARGET, "kubernetes")
 
     return keep
 
 
-def set_until_closed(context: click.Context, variable: str, value: str) -> None:
+def set_env_during_command(context: click.Context, variable: str, value: str) -> None:
     """Set a variable of the environment while the command runs."""
     before = os.environ.get(variable)
     os.environ[variable] = value
@@ -120,13 +120,13 @@ def set_until_closed(context: click.Context, variable: str, value: str) -> None:
 
 def _stated_subject(context: click.Context, _option: click.Parameter, stated: str | None) -> None:
     if stated is not None:
-        set_until_closed(context, subject.VARIABLE, subject.checked(stated))
+        set_env_during_command(context, subject.VARIABLE, subject.checked(stated))
 
 
 def _subject_of_file(context: click.Context, _option: click.Parameter, file: Path | None) -> Path | None:
     """Unless the user states the subject, take the commit of the repository around the platform file."""
     if file and subject.VARIABLE not in os.environ:
-        set_until_closed(context, subject.VARIABLE, subject.current(file))
+        set_env_during_command(context, subject.VARIABLE, subject.current(file))
     return file
 
 
@@ -142,7 +142,7 @@ context_option = click.option(
     "--context",
     metavar="NAME",
     expose_value=False,
-    callback=to_environment(CONTEXT),
+    callback=export_option_as(CONTEXT),
     help="The kubeconfig's context that names the cluster.",
 )
 verbose_option = click.option(
@@ -150,7 +150,7 @@ verbose_option = click.option(
     "-v",
     is_flag=True,
     expose_value=False,
-    callback=lambda context, _, chosen: set_until_closed(context, VERBOSE, "1") if chosen else None,
+    callback=lambda context, _, chosen: set_env_during_command(context, VERBOSE, "1") if chosen else None,
     help="Also print every step and promise, with its full reason.",
 )
 platform_option = click.option(
@@ -169,8 +169,8 @@ def _write_result(context: click.Context, _option: click.Parameter, file: Path |
         from chaosblink.publish import result
         from chaosblink.runs import for_pytest, run_folder
 
-        for_pytest.end_with_it()  # if a pytest has started us, stop when it dies
-        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.FIRST_RUN))
+        for_pytest.stop_when_pytest_dies()  # if a pytest has started us, stop when it dies
+        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.RESULT_FOLDER_KEY))
 
 
 result_option = click.option(
@@ -189,7 +189,7 @@ def name_option(command: Callable[..., Any]) -> Callable[..., Any]:
     return name(context_option(command))
 
 
-def progress() -> Callable[[str], None]:
+def progress_printer() -> Callable[[str], None]:
     """Return a function that prints lines after the seconds since now."""
     began = time.monotonic()
 

@@ -54,10 +54,10 @@ class Requirements:
         if self.rounds:
             yield from _too_few_rounds(scope, self.expect, self.rounds)
         if self.load:
-            yield from _too_light(scope, self.expect, self.load)
+            yield from _too_little_load(scope, self.expect, self.load)
         if self.chart:
             yield from _other_chart(scope, self.chart, self.files)
-        yield from (f"OTHER IMAGES: {image} did not run" for image in self.images if not _ran(scope, image))
+        yield from (f"OTHER IMAGES: {image} did not run" for image in self.images if not _image_ran(scope, image))
 
 
 def _too_few_rounds(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
@@ -69,7 +69,7 @@ def _too_few_rounds(scope: SignedScope, expected: tuple[str, ...], least: int) -
             yield f"TOO FEW ROUNDS: {name} has {count} of {least}"
 
 
-def _too_light(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+def _too_little_load(scope: SignedScope, expected: tuple[str, ...], least: int) -> Iterator[str]:
     """Yield a line for each expected experiment with too light a round. If none of them has a load, all count."""
     if not scope.loads:
         yield "TOO LITTLE LOAD: the signature names none"
@@ -92,7 +92,7 @@ def _other_chart(scope: SignedScope, source: str, files: tuple[str, ...]) -> Ite
     return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
 
 
-def _ran(scope: SignedScope, image: str) -> bool:
+def _image_ran(scope: SignedScope, image: str) -> bool:
     """Return whether an image with this digest ran, under this name if it has one. The tag may be left out."""
     wanted_name, _, digest = image.rpartition("@")
     for name, digests in scope.images.items():

@@ -21,17 +21,17 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from chaosblink.cli import completion
-from chaosblink.cli.help_page import BySubject
+from chaosblink.cli.help_page import CommandWithOptionGroups
 from chaosblink.cli.options import (
     Duration,
     name_option,
     platform_option,
-    progress,
+    progress_printer,
     result_option,
     subject_option,
     verbose_option,
 )
-from chaosblink.cli.signoff_commands import FOLDER, earlier_options
+from chaosblink.cli.signoff_commands import EXISTING_FOLDER, baseline_options
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.system import text_files
@@ -69,7 +69,7 @@ def _click_arguments(setting: Field[Any]) -> dict[str, Any]:
         "load": {"metavar": "RATE"},
         "known": {"metavar": "FILE"},
         "baseline_rates": {"hidden": True},
-        "experiments": {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments},
+        "experiments": {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiment_names},
         "var_files": {"multiple": True, "metavar": "FILE"},
     }
     if setting.name in by_name:
@@ -86,9 +86,9 @@ def _click_arguments(setting: Field[Any]) -> dict[str, Any]:
     }
 
 
-@click.command(cls=BySubject)
+@click.command(cls=CommandWithOptionGroups)
 @name_option
-@click.argument("named", nargs=-1, metavar="[EXPERIMENT]...", shell_complete=completion.experiments)
+@click.argument("named", nargs=-1, metavar="[EXPERIMENT]...", shell_complete=completion.experiment_names)
 @platform_option
 @subject_option
 @_options_of_a_run
@@ -103,7 +103,7 @@ def _click_arguments(setting: Field[Any]) -> dict[str, Any]:
     help=f"Run {_GATE_ROUNDS} strict rounds, and compare with the last run that passed or was signed. FOLDER keeps it.",
 )
 @result_option
-@earlier_options
+@baseline_options
 @verbose_option
 def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) -> None:
     """Run experiments on the platform and write the report.
@@ -123,10 +123,10 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     from chaosblink.runs import from_file
 
     if listing:
-        click.echo(from_file.table(file, choices["everything"]))
+        click.echo(from_file.experiments_table(file, choices["everything"]))
         return
     options, earlier = read_choices(choices)
-    sys.exit(from_file.run(name, file, options, progress(), earlier, yes))
+    sys.exit(from_file.run(name, file, options, progress_printer(), earlier, yes))
 
 
 def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
@@ -135,7 +135,7 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     from chaosblink.publish.earlier import Earlier
 
     promises.load()
-    if choices["find_load"] and is_given("result"):
+    if choices["find_load"] and was_typed("result"):
         raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
@@ -152,7 +152,7 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     return Options(**chosen), earlier
 
 
-def is_given(option: str) -> bool:
+def was_typed(option: str) -> bool:
     """Return whether the user has typed this option, as opposed to its default or a variable."""
     context = click.get_current_context(silent=True)
     while context and context.get_parameter_source(option) is None:  # a plug-in's command may have called ours
@@ -160,30 +160,30 @@ def is_given(option: str) -> bool:
     return bool(context and context.get_parameter_source(option) is click.core.ParameterSource.COMMANDLINE)
 
 
-def installed_table() -> str:
+def installed_experiments_table() -> str:
     """Return the table of `run --list` without a platform file."""
     from chaosblink.experiments import experiment, resolver
 
     complain = partial(click.echo, err=True)
-    return experiment.table(complain, resolver.offered(complain=complain).experiments)
+    return experiment.table(complain, resolver.all_listed(complain=complain).experiments)
 
 
 def _run_without_file(target: Target, listing: bool, choices: dict[str, Any]) -> int:
     """List or run the installed experiments on a plug-in's platform, and return the exit code."""
     from chaosblink.experiments import resolver
     from chaosblink.runs import run_folder
-    from chaosblink.runs.run import check_options, on
+    from chaosblink.runs.run import check_options, run_experiments
 
     if listing:
-        click.echo(installed_table())
+        click.echo(installed_experiments_table())
         return 0
     options, earlier = read_choices(choices)
     options = options.settled()  # draws the seed
-    say = progress()
+    say = progress_printer()
     check_options(options, earlier)
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     experiments = resolver.choose(options, complain=say).experiments
-    return on(target, experiments, options, say, earlier)
+    return run_experiments(target, experiments, options, say, earlier)
 
 
 @click.command()
@@ -204,11 +204,11 @@ def rollback(name: str, file: Path | None = None) -> None:
 
 
 @click.command()
-@click.argument("run", metavar="FOLDER", type=FOLDER)
+@click.argument("run", metavar="FOLDER", type=EXISTING_FOLDER)
 @click.option(
     "--promises", type=click.Path(path_type=Path), metavar="FILE", help="Judge the run by this file's promises."
 )
-@earlier_options
+@baseline_options
 @verbose_option
 def report(
     run: Path, promises: Path | None, baseline: Path | None, history: Path | None, few_rounds: bool = False
@@ -247,7 +247,7 @@ def folder_for_report(run: Path) -> Path:
 
 
 @click.command()
-@click.argument("folders", nargs=-1, required=True, metavar="FOLDER...", type=FOLDER)
+@click.argument("folders", nargs=-1, required=True, metavar="FOLDER...", type=EXISTING_FOLDER)
 @click.option(
     "--expect",
     multiple=True,
@@ -259,7 +259,7 @@ def folder_for_report(run: Path) -> Path:
 )
 @click.option("--known", "listed", metavar="FILE", help="A YAML list of known failures, in place of the runs' own.")
 @click.option("--session", is_flag=True, hidden=True, help="For the pytest plugin: read its tests, and answer in JSON.")
-@earlier_options
+@baseline_options
 @verbose_option
 def combine(
     folders: tuple[Path, ...],
@@ -325,12 +325,12 @@ def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Pat
     """Create the folder for a combined run, which must not be inside one of its shards."""
     from chaosblink.runs import run_folder
 
-    place = into or run_folder.parent()
+    place = into or run_folder.runs_directory()
     if inside := [folder for folder in inputs if place.resolve().is_relative_to(folder.resolve())]:
         raise PlatformError(f"{place} would change {inside[0]}: name a folder outside it with --into")
     if not into:
         kind = re.sub(r"\W", "-", target.partition("/")[0])  # a platform file's target is PLACE/NAME
-        return run_folder.place(f"{kind}-combined")
+        return run_folder.reserve_folder(f"{kind}-combined")
     try:
         into.mkdir(parents=True)
     except FileExistsError:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from chaosblink.platforms.file.platform_file import Parts
 
 _ORDER = ("title", "description", "tags", "configuration", "steady-state-hypothesis", "method", "rollbacks")
-UNDO = {
+REVERT_STEP = {
     "type": "action",
     "name": "undo every fault that is left",
     "provider": {"type": "python", "module": "chaosblink.actions", "func": "revert"},
@@ -31,7 +31,7 @@ UNDO = {
 
 
 @click.command()
-@click.argument("experiment", shell_complete=completion.experiments)
+@click.argument("experiment", shell_complete=completion.experiment_names)
 @platform_option
 def show(experiment: str, file: Path | None) -> None:
     """Print an experiment as Chaos Toolkit YAML: its steady state, method and rollbacks.
@@ -41,24 +41,24 @@ def show(experiment: str, file: Path | None) -> None:
     import yaml
 
     from chaosblink.experiments import resolver
-    from chaosblink.instances import refuse
+    from chaosblink.instances import raise_if_any
     from chaosblink.platforms.file import platform_file
 
     parts = platform_file.read(file) if file else None
     resolved = resolver.choose(Options(experiments=(experiment,)), parts)
-    refuse(f"{name} cannot be run: {why}" for name, why in resolved.refusals.items())
+    raise_if_any(f"{name} cannot be run: {why}" for name, why in resolved.refusals.items())
     [chosen] = resolved.experiments
-    click.echo(yaml.safe_dump(_plain(chosen), sort_keys=False, allow_unicode=True, width=116))
+    click.echo(yaml.safe_dump(_printable_content(chosen), sort_keys=False, allow_unicode=True, width=116))
     click.echo("# `chaosblink run` judges every round by these promises:")
     for promise in _promises(chosen, parts):
         click.echo(" ".join(f"# - {promise.id}: {promise.sentence}".split()))
 
 
-def _plain(chosen: Experiment) -> dict[str, Any]:
+def _printable_content(chosen: Experiment) -> dict[str, Any]:
     """Return the content in the order of its execution. The copy shares no objects, so YAML needs no anchors."""
     content = json.loads(json.dumps(chosen.content, default=str))
-    if UNDO not in content.setdefault("rollbacks", []):
-        content["rollbacks"].append(UNDO)
+    if REVERT_STEP not in content.setdefault("rollbacks", []):
+        content["rollbacks"].append(REVERT_STEP)
     content.setdefault("runtime", {})["rollbacks"] = {"strategy": "always"}
     return {key: content[key] for key in (*_ORDER, *content) if key in content}
 
@@ -74,7 +74,7 @@ def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
         place = "local"
     else:
         servers_by_kind = {kind: len(part.servers) for kind, part in parts.items()}
-        all_promises = for_platform.promised([chosen], Description(parts.content), servers_by_kind)
+        all_promises = for_platform.promises_for([chosen], Description(parts.content), servers_by_kind)
         place = next(iter(parts.values())).place
     # A promise's bound may depend on where the servers run, and `on` selects it.
     experiments_with_promises = {name for promise in all_promises for name in promise.experiments}

@@ -15,13 +15,13 @@ from chaosblink.signoff.files import HARMLESS, IGNORED, LINE_ENDS, REMOVED, File
 from chaosblink.signoff.signature import Decision, SignedScope
 from chaosblink.system.terminal import is_verbose
 
-LISTED = 3
+MAX_LIST_LINES = 3
 """The most lines of a list."""
-_LONGEST = 400
+_MAX_SUMMARY_CHARS = 400
 """The most characters of a line that sums something up."""
 
 
-def few(lines: Iterable[str], noun: str, most: int = LISTED) -> list[str]:
+def abbreviated(lines: Iterable[str], noun: str, most: int = MAX_LIST_LINES) -> list[str]:
     """Return at most so many lines, of which the last may count the others."""
     every = list(lines)
     if is_verbose() or len(every) <= most:
@@ -29,7 +29,7 @@ def few(lines: Iterable[str], noun: str, most: int = LISTED) -> list[str]:
     return [*every[: most - 1], f"  and {len(every) - most + 1} more {noun}: --verbose lists them"]
 
 
-def file_changes(changes: list[FileChange], absent: int) -> Iterator[str]:
+def file_change_lines(changes: list[FileChange], absent: int) -> Iterator[str]:
     """Yield a line for each changed file, the harmless ones last, and then why files are missing.
 
     `absent` counts the files that are missing because the folder is only a baseline.
@@ -38,7 +38,7 @@ def file_changes(changes: list[FileChange], absent: int) -> Iterator[str]:
     if converted := sum(what == LINE_ENDS for what, _ in changes):
         lines.append(f"  files that differ only in their line ends (CRLF), as after git on Windows: {converted}")
     lines += [f"  {what}: {name} (left by a tool, not signed)" for what, name in changes if what == IGNORED]
-    yield from few(lines, "differences")
+    yield from abbreviated(lines, "differences")
     removed = [name for what, name in changes if what == REMOVED]
     if absent:
         yield f"The report and the recordings ({absent} files) are not here and were NOT checked."
@@ -51,13 +51,13 @@ def _is_log_or_hidden(path: str) -> bool:
     return path.endswith(".log") or "/logs/" in path or is_hidden
 
 
-def waivers(decision: Decision, most: int = LISTED) -> list[str]:
+def waiver_lines(decision: Decision, most: int = MAX_LIST_LINES) -> list[str]:
     """Return a line for each waiver."""
     lines = []
     for waiver in decision.waivers:
         ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
         lines.append(f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason}){ceiling}")
-    return few(lines, "waivers", most)
+    return abbreviated(lines, "waivers", most)
 
 
 def scope_lines(scope: SignedScope | None, briefly: bool = False) -> Iterator[str]:
@@ -79,10 +79,10 @@ def scope_lines(scope: SignedScope | None, briefly: bool = False) -> Iterator[st
         yield f"{subject}; {_counted_details(scope)}"
     else:
         yield subject
-        yield f"  {shorten(rests_on, _LONGEST)}"
+        yield f"  {shorten(rests_on, _MAX_SUMMARY_CHARS)}"
         yield f"  {_counted_details(scope)}"
-        for warning in few(scope.warnings, "warnings"):
-            yield shorten(warning, _LONGEST)
+        for warning in abbreviated(scope.warnings, "warnings"):
+            yield shorten(warning, _MAX_SUMMARY_CHARS)
 
 
 def _details(scope: SignedScope) -> Iterator[str]:
@@ -112,7 +112,7 @@ def _counted_details(scope: SignedScope) -> str:
     return f"{counted}; {hint}" if counted else hint
 
 
-def trust(signers: Path | None, key_has_expired: bool) -> str:
+def signer_trust_line(signers: Path | None, key_has_expired: bool) -> str:
     """Say what is known about the signer."""
     if not signers:
         return "The signer was NOT checked: anyone can change a run and sign it again."
@@ -124,7 +124,7 @@ def trust(signers: Path | None, key_has_expired: bool) -> str:
     )
 
 
-def answer(objections: list[str], decision: Decision, baseline_only: bool, any_signer: bool) -> str:
+def verify_result_line(objections: list[str], decision: Decision, baseline_only: bool, any_signer: bool) -> str:
     """Return the last line of `verify`, which agrees with the exit code. An objection reads `HEADING: details`."""
     if objections:
         headings = dict.fromkeys(objection.partition(":")[0] for objection in objections)

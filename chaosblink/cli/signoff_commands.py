@@ -15,13 +15,13 @@ from typing import Any, NoReturn
 
 import click
 
-from chaosblink.cli.options import clear_errors_of, verbose_option
+from chaosblink.cli.options import one_line_errors_for, verbose_option
 from chaosblink.instances import PlatformError
 from chaosblink.recording.files import PAGE
 
-FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
-FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
-clear_errors = clear_errors_of("chaosblink", "nothing was changed")
+EXISTING_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
+EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_one_line_errors = one_line_errors_for("chaosblink", "nothing was changed")
 """A decorator that turns a command's errors into short messages."""
 _NO_SIGNERS = (
     "CANNOT TELL who signed: name the allowed signers with --signers FILE or git's gpg.ssh.allowedSignersFile, "
@@ -32,11 +32,11 @@ _few_rounds_option = click.option(
 )
 
 
-def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
+def baseline_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--baseline`, `--few-rounds` and `--history`."""
     baseline = click.option(
         "--baseline",
-        type=FOLDER,
+        type=EXISTING_FOLDER,
         metavar="RUN",
         help="Compare with this run: exit code 1 if a figure is worse, 2 if we cannot tell.",
     )
@@ -49,12 +49,12 @@ def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @click.command()
-@click.argument("old", type=FOLDER)
-@click.argument("new", type=FOLDER)
+@click.argument("old", type=EXISTING_FOLDER)
+@click.argument("new", type=EXISTING_FOLDER)
 @click.option("--all", "everything", is_flag=True, help="List every figure that varies, and every difference.")
 @click.option("--partial", is_flag=True, help="Accept that the new run has only some of the old run's experiments.")
 @_few_rounds_option
-@clear_errors
+@_one_line_errors
 def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_rounds: bool = False) -> None:
     """Say whether the new run is worse than the old one, and which figures, versions and settings differ.
 
@@ -102,8 +102,10 @@ def _compare_searches(old: Path, new: Path) -> NoReturn:
 
 
 @click.command()
-@click.argument("run", type=FOLDER)
-@click.option("--key", type=FILE, help="Your SSH key, or its .pub file if ssh-agent holds it [default: from ~/.ssh].")
+@click.argument("run", type=EXISTING_FOLDER)
+@click.option(
+    "--key", type=EXISTING_FILE, help="Your SSH key, or its .pub file if ssh-agent holds it [default: from ~/.ssh]."
+)
 @click.option("--by", metavar="NAME", help="Your name in the file of allowed signers [default: the key's comment].")
 @click.option(
     "--waive",
@@ -115,7 +117,7 @@ def _compare_searches(old: Path, new: Path) -> NoReturn:
 @click.option("--note", default="", help="A remark or condition for the decision box.")
 @click.option("--reject", is_flag=True, help="Sign the decision not to release.")
 @verbose_option
-@clear_errors
+@_one_line_errors
 def sign(
     run: Path, key: Path | None, by: str | None, waive: tuple[tuple[str, datetime, str], ...], note: str, reject: bool
 ) -> None:
@@ -142,7 +144,7 @@ def sign(
         decision = signing.sign(run, decision, key)
         if comparison_line := summary.read(run).comparison:
             _print(comparison_line)
-    _print(*signature_lines.waivers(decision), *signature_lines.scope_lines(decision.scope))
+    _print(*signature_lines.waiver_lines(decision), *signature_lines.scope_lines(decision.scope))
     if decision.accepted and (why := signature.why_untrusted(run)):
         _print(f"Later runs will ignore this signature: {why}")
     _print(f"report: {run / PAGE}")
@@ -150,8 +152,8 @@ def sign(
 
 
 @click.command()
-@click.argument("run", type=FOLDER)
-@click.option("--signers", type=FILE, help="ssh-keygen's file of allowed signers [default: that of git].")
+@click.argument("run", type=EXISTING_FOLDER)
+@click.option("--signers", type=EXISTING_FILE, help="ssh-keygen's file of allowed signers [default: that of git].")
 @click.option("--any-signer", is_flag=True, help="Accept any key, although anyone can sign under any name.")
 @click.option("--baseline-only", is_flag=True, help="Accept a folder that has only the three files of a baseline.")
 @click.option("--complete", is_flag=True, help="Require every file of the run. This is the default.")
@@ -175,7 +177,7 @@ def sign(
     "--image", "images", multiple=True, metavar="NAME@DIGEST", help="Require that this image ran (repeatable)."
 )
 @verbose_option
-@clear_errors
+@_one_line_errors
 def verify(
     run: Path, signers: Path | None, any_signer: bool, baseline_only: bool, complete: bool, **required: Any
 ) -> None:
@@ -206,13 +208,15 @@ def verify(
         sys.exit(1)
     objections = folder.objections(requirements, baseline_only)
     _print(*folder.lines(objections))
-    _print(signature_lines.trust(allowed.path if allowed else None, folder.key_has_expired))
+    _print(signature_lines.signer_trust_line(allowed.path if allowed else None, folder.key_has_expired))
     signer_is_unchecked = not allowed and not any_signer
     if signer_is_unchecked and not objections:
         _print(_NO_SIGNERS)
         sys.exit(2)
     _print(
-        signature_lines.answer(objections, folder.decision, baseline_only=bool(folder.absent), any_signer=any_signer)
+        signature_lines.verify_result_line(
+            objections, folder.decision, baseline_only=bool(folder.absent), any_signer=any_signer
+        )
     )
     sys.exit(1 if objections else 0)
 

@@ -52,11 +52,11 @@ class SignedFolder:
         """Yield the objections, the changed files and the decision, for the terminal."""
         decision = self.decision
         intact = "BASELINE ONLY: decision and figures are as signed" if self.absent else "UNCHANGED since it was signed"
-        yield from signature_lines.few(objections or [intact], "objections")
-        yield from signature_lines.file_changes(self.changes, self.absent)
+        yield from signature_lines.abbreviated(objections or [intact], "objections")
+        yield from signature_lines.file_change_lines(self.changes, self.absent)
         yield f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}"
         # The more there is to say above, the shorter the rest becomes.
-        yield from signature_lines.waivers(decision, most=2 if self.changes else signature_lines.LISTED)
+        yield from signature_lines.waiver_lines(decision, most=2 if self.changes else signature_lines.MAX_LIST_LINES)
         if decision.note:
             yield f"  note: {decision.note}"
         yield from signature_lines.scope_lines(self.scope, briefly=bool(objections or self.changes or self.absent))

@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from chaosblink.cli import run_commands
-from chaosblink.cli.options import set_until_closed
+from chaosblink.cli.options import set_env_during_command
 from chaosblink.platforms import open_target
 from chaosblink.system.environment import MAILBOX
 
@@ -42,22 +42,22 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
     from chaosblink.experiments import watched_maintenance
     from chaosblink.maintenance import command
 
-    command.check(words)
+    command.check_can_start(words)
     if not choices["file"]:
         # Fail unless the plug-in's platform is up: `run` would start one, and remove it again afterwards.
         open_target(choices["name"])
     context = click.get_current_context()
     folder = context.with_resource(tempfile.TemporaryDirectory(prefix="chaosblink-watch-"))
-    set_until_closed(context, MAILBOX, folder)
+    set_env_during_command(context, MAILBOX, folder)
     # The run records its command line, so hide the command's arguments there: they may be secrets.
     if sys.argv[-len(words) :] == [*words]:
-        sys.argv[-len(words) :] = command.shown(words)
+        sys.argv[-len(words) :] = command.without_secret_arguments(words)
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
     defaults = run.make_context("run", [watched_maintenance.NAME], context.parent).params
     if choices["baseline"]:
         defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
-    users_command = command.Command(words, Path(folder))
+    users_command = command.MaintenanceCommand(words, Path(folder))
     code = None
     with users_command.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
         try:

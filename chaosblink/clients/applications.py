@@ -24,8 +24,8 @@ from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
 from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed
-from chaosblink.history import UNANSWERED, UNUSED, Operation, Outcome, kind_of, store_of
-from chaosblink.instances import LIBRARIES, Service
+from chaosblink.history import UNANSWERED_REASON, UNUSED_LIBRARY_SUFFIX, Operation, Outcome, client_kind_of, store_of
+from chaosblink.instances import LIBRARIES_SETTING, Service
 from chaosblink.recording.files import APPLICATIONS
 from chaosblink.system.child_process import watch
 
@@ -49,16 +49,16 @@ def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
 def _mark_if_unused(spec: Spec, path: str) -> str:
     """Add a suffix to a path if the user lists the libraries of their applications, and this one is not among them."""
     component = store_of(path).partition("-")[0]  # without a shard's number
-    users_libraries = spec.services.get(component, Service()).value(LIBRARIES)
-    library = kind_of(path).partition("+")[0].lower()  # `a+b` is one way to use the library `a`
+    users_libraries = spec.services.get(component, Service()).value(LIBRARIES_SETTING)
+    library = client_kind_of(path).partition("+")[0].lower()  # `a+b` is one way to use the library `a`
     if users_libraries and library not in users_libraries.split(","):
-        return path + UNUSED
+        return path + UNUSED_LIBRARY_SUFFIX
     return path
 
 
 def client(path: str, spec: Spec) -> Write:
     """Return a write through the stock client that a path names."""
-    return stores.of(spec, store_of(path)).stock_client(kind_of(path))
+    return stores.of(spec, store_of(path)).stock_client(client_kind_of(path))
 
 
 def work(
@@ -134,7 +134,7 @@ async def run(spec: Spec) -> None:
     for name, start in waiting.copy().items():
         end = time.monotonic_ns()
         unanswered = Operation(
-            name, "write", f"{name}-last", due=start, start=start, end=end, outcome="unknown", reason=UNANSWERED
+            name, "write", f"{name}-last", due=start, start=start, end=end, outcome="unknown", reason=UNANSWERED_REASON
         )
         recorder.operation(unanswered)
     recorder.flush()

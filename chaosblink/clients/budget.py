@@ -15,7 +15,7 @@ from dataclasses import replace
 from chaosblink import components
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components.entry import CONNECTION_BUDGET
-from chaosblink.history import kind_of, store_of
+from chaosblink.history import client_kind_of, store_of
 from chaosblink.instances import Service
 
 FIXED = 13
@@ -43,14 +43,16 @@ def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
     if not budget:
         return path, 0
     pool_size = min(path.connections, (budget - FIXED) // 4)
-    if kind_of(path.path) == "persistent":
+    if client_kind_of(path.path) == "persistent":
         return replace(path, connections=pool_size), 0
     writers_limit_themselves = components.KNOWN[_component_of(store)].entry.counts_connections
     if writers_limit_themselves:
         return path, 0
     stores_paths = [other for other in spec.paths if store_of(other.path) == store]
     patient_connections = sum(other.connections for other in stores_paths if other.patient)
-    unpooled_paths = [other for other in stores_paths if not other.patient and kind_of(other.path) != "persistent"]
+    unpooled_paths = [
+        other for other in stores_paths if not other.patient and client_kind_of(other.path) != "persistent"
+    ]
     remaining = budget - FIXED - pool_size - patient_connections
     return path, max(1, remaining // len(unpooled_paths))
 

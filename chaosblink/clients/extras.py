@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
 from chaosblink.recording.files import METRICS
@@ -73,7 +73,7 @@ class Extras:
         By default, this only records that the platform has no monitoring whose alerts could be judged.
         """
         absent = Event(time.monotonic_ns(), "monitoring", {"deployed": False, "why": "monitoring is not deployed"})
-        write_lines(Path(writers.folder, METRICS), [absent])
+        append_records(Path(writers.folder, METRICS), [absent])
 
 
 def of(target: Target) -> Extras:

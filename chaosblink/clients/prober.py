@@ -22,7 +22,7 @@ from pathlib import Path as File
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.history import PATIENT_KINDS, Event, Operation, Outcome, kind_of, to_line
+from chaosblink.history import PATIENT_KINDS, Event, Operation, Outcome, client_kind_of, to_json_line
 from chaosblink.recording.files import HISTORY, PATIENT, TIMELINE
 
 
@@ -42,12 +42,12 @@ class Recorder:
     def operation(self, operation: Operation) -> None:
         """Keep a finished operation for the next flush."""
         self.counts[operation.path][operation.outcome] += 1
-        file = PATIENT if kind_of(operation.path) in PATIENT_KINDS else self._history
-        self._lines[file].append(to_line(operation))
+        file = PATIENT if client_kind_of(operation.path) in PATIENT_KINDS else self._history
+        self._lines[file].append(to_json_line(operation))
 
     def event(self, event: Event) -> None:
         """Keep a timeline event for the next flush."""
-        self._lines[TIMELINE].append(to_line(event))
+        self._lines[TIMELINE].append(to_json_line(event))
 
     def flush(self) -> None:
         """Append what was kept; OSError when the files cannot be written."""
@@ -90,7 +90,7 @@ class Brake:
         self._interval_ns = spec.interval_ms * 1e6
         self._deadline_ns = spec.deadline_ms * 1e6
         # A load that the user has set is never lowered, and a pool limits its connections by itself.
-        self._never_pauses = spec.loaded or kind_of(spec.path) == "persistent"
+        self._never_pauses = spec.loaded or client_kind_of(spec.path) == "persistent"
         due_per_deadline = spec.deadline_ms / (spec.interval_ms or spec.deadline_ms)
         self._most_open = max(FEW_OPEN, 2 * due_per_deadline)
         self._hangs_since: int | None = None

@@ -13,8 +13,8 @@ from typing import Any, ClassVar, Self
 
 from chaosblink.clients.address_book import current
 from chaosblink.components.server import Known
-from chaosblink.history import PATIENT_KINDS, kind_of
-from chaosblink.instances import Instance, Service, Services, name_at
+from chaosblink.history import PATIENT_KINDS, client_kind_of
+from chaosblink.instances import Instance, Service, Services, server_name_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +40,7 @@ class PathSpec:
     @property
     def patient(self) -> bool:
         """Whether its writes have no deadline."""
-        return kind_of(self.path) in PATIENT_KINDS
+        return client_kind_of(self.path) in PATIENT_KINDS
 
 
 class Route:
@@ -105,7 +105,7 @@ class Spec:
 
     def name_of(self, component: str, address: str, port: int = 0) -> str:
         """Return the instance of a component that is at this address or host name; the address itself when none is."""
-        return name_at((one for one in self.instances if one.component == component), address, port)
+        return server_name_at((one for one in self.instances if one.component == component), address, port)
 
     def states(self, component: str, fact: str) -> bool:
         """Return whether the user has declared a fact about a component's servers, such as `never_evicts`."""

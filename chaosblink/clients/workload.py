@@ -16,7 +16,16 @@ from chaosblink import components
 from chaosblink.clients import extras, stores
 from chaosblink.clients.paths import LOGIN_PATH, Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import CONFIRMED, DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE, kind_of, own_path, store_of
+from chaosblink.history import (
+    PATIENT_CONFIRMED,
+    PATIENT_DIRECT,
+    PATIENT_PLAIN,
+    PATIENT_VIA_EDGE,
+    USER_PATH_PREFIX,
+    client_kind_of,
+    store_of,
+    user_path_name,
+)
 from chaosblink.platforms import Target
 from chaosblink.system import scalars
 
@@ -40,11 +49,11 @@ class _Rate(NamedTuple):
 
 
 _PATIENT_RATES = {
-    THROUGH_EDGE: _Rate(interval_ms=500, connections=2),  # through the load balancer
-    DIRECT: _Rate(interval_ms=300, connections=3),  # straight to the leader
+    PATIENT_VIA_EDGE: _Rate(interval_ms=500, connections=2),  # through the load balancer
+    PATIENT_DIRECT: _Rate(interval_ms=300, connections=3),  # straight to the leader
     # Without and with a replica's confirmation. These two write as often as the paths with a deadline.
-    PLAIN: _Rate(interval_ms=30, connections=3),
-    CONFIRMED: _Rate(interval_ms=30, connections=3),
+    PATIENT_PLAIN: _Rate(interval_ms=30, connections=3),
+    PATIENT_CONFIRMED: _Rate(interval_ms=30, connections=3),
 }
 
 
@@ -122,7 +131,7 @@ def patient_paths(spec: Spec, focus: list[PathSpec]) -> list[PathSpec]:
     """Return the patient writers of the stores in focus. With N stores, each writes N times less often."""
     names_in_focus = dict.fromkeys(store_of(path.path) for path in focus)
     stores_in_focus = [stores.of(spec, name) for name in names_in_focus if stores.is_store(name)]
-    rates = {path: _PATIENT_RATES[kind_of(path)] for store in stores_in_focus for path in store.patient_paths()}
+    rates = {path: _PATIENT_RATES[client_kind_of(path)] for store in stores_in_focus for path in store.patient_paths()}
     return [
         PathSpec(path, rate.interval_ms * len(stores_in_focus), LAST_ANSWER, rate.connections)
         for path, rate in rates.items()
@@ -158,8 +167,8 @@ def own_paths(spec: Spec) -> list[PathSpec]:
     """
     paths = []
     for name, service in spec.services.items():
-        if name.startswith(OWN_PATH):
-            path = own_path(name.removeprefix(OWN_PATH), service.settings)
+        if name.startswith(USER_PATH_PREFIX):
+            path = user_path_name(name.removeprefix(USER_PATH_PREFIX), service.settings)
             limit_ms = scalars.duration(service.settings.get("limit", 0), "ms")
             deadline_ms = max(LOGIN_DEADLINE, limit_ms)
             paths.append(PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms, limit_ms=limit_ms))

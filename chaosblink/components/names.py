@@ -14,7 +14,7 @@ import threading
 import time
 from contextlib import suppress
 
-from chaosblink.instances import LISTED, Service
+from chaosblink.instances import HOST_LIST_SETTING, Service
 
 ASK_EVERY_S = 0.25
 """Seconds between an answer and the next question. An outage may seem longer by this much."""
@@ -74,7 +74,7 @@ def certified(service: Service, at: str, port: int, usual: str) -> str:
     listed host then has a certificate for its own name.
     """
     hosts_and_ports = service.entrances
-    if not service.has(LISTED):
+    if not service.has(HOST_LIST_SETTING):
         return usual
     first_host, _ = hosts_and_ports[0]
     if usual != first_host:

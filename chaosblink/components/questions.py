@@ -17,7 +17,7 @@ from chaosblink.components.entry import CA
 from chaosblink.components.link import PATIENCE_S as PATIENCE_S
 from chaosblink.components.link import Link as Link
 from chaosblink.components.link import Page as Page
-from chaosblink.instances import Instance, Service, authority, name_at
+from chaosblink.instances import Instance, Service, authority, server_name_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,4 +142,4 @@ class Known:
 
     def name_of(self, component: str, host: str, port: int = 0) -> str:
         """Return the component's instance at this address or host name, or the host itself if there is none."""
-        return name_at(self.instances(component), host, port)
+        return server_name_at(self.instances(component), host, port)

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from chaosblink.components.shared_calls import SharedCalls
-from chaosblink.instances import ENDPOINT, Instance, one_line
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, one_line
 from chaosblink.recording.rule_results import LOSS as LOSS
 from chaosblink.recording.rule_results import SILENT as SILENT
 from chaosblink.recording.rule_results import SUCCESSOR as SUCCESSOR
@@ -157,7 +157,7 @@ class Servers:
     @property
     def is_endpoint(self) -> bool:
         """Whether only the leader can be asked, as in a managed service."""
-        return bool(self.component.service.has(ENDPOINT))
+        return bool(self.component.service.has(MANAGED_ENDPOINT))
 
     @property
     def leaders(self) -> list[Instance]:

@@ -24,7 +24,7 @@ from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known
 from chaosblink.components.questions import Call as Call
 from chaosblink.components.target import Target
 from chaosblink.components.waits import Wait
-from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service, Services, one_line
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError, Service, Services, one_line
 from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
@@ -279,7 +279,7 @@ class Server:
                 troubles.append(f"{len(leaders)} servers lead{where}: {names}" if names else f"0 servers lead{where}")
         if troubles:
             return Findings(troubles)
-        if self.service.has(ENDPOINT):  # a managed service hides its followers
+        if self.service.has(MANAGED_ENDPOINT):  # a managed service hides its followers
             return Findings([], "the endpoint leads to a server that takes writes")
         return self.replication(followers_by_leader)
 

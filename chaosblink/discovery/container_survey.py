@@ -71,7 +71,7 @@ class RunningContainer:
         self._shell = shell
         self._place = place or {}
         self._reached: dict[int, tuple[str, int] | None] = {}
-        """The results of `reached_at` so far."""
+        """The results of `reachable_address` so far."""
         self.name: str = inspected["Name"].lstrip("/")
         self.image: str = inspected["Config"]["Image"]
         self.command = " ".join([inspected["Path"], *(inspected.get("Args") or ())])

@@ -19,7 +19,7 @@ import yaml
 from chaosblink import components
 from chaosblink.components.entry import Entry, Url
 from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of, is_a_member
-from chaosblink.instances import PlatformError, authority, entrances
+from chaosblink.instances import PlatformError, authority, split_hosts
 from chaosblink.platforms.file import platform_file, urls
 from chaosblink.report.readiness import printable
 from chaosblink.system import plugins
@@ -111,7 +111,7 @@ def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
     members = []
     for entry in cluster.content.values():
         for name, host_and_port in _servers_in(entry).items():
-            members.append(Member(name, *entrances(host_and_port)[0]))
+            members.append(Member(name, *split_hosts(host_and_port)[0]))
     if len(hosts) == 1 and is_a_member(*hosts[0], members):
         return authority(*hosts[0])
     return ""

@@ -24,10 +24,15 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from chaosblink import actions, components, faults
 from chaosblink.clients.workload import usable_paths
 from chaosblink.experiments import experiment_parts, methods
-from chaosblink.experiments.experiment_environment import as_callers, by_environment, for_commands, with_variables
-from chaosblink.experiments.methods import CONTROL, Description
+from chaosblink.experiments.experiment_environment import (
+    carrier_variables,
+    move_secrets_to_environment,
+    with_shell_variables_restored,
+    with_variables,
+)
+from chaosblink.experiments.methods import OUR_CONTROL, Description
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.storm_plan import LONGEST_S, WAVE_S
+from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
 from chaosblink.experiments.variables import check_used
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import REVERT, Staging
@@ -39,11 +44,11 @@ from chaosblink.system.locations import EXPERIMENTS, ROOT
 from chaosblink.system.schemas import did_you_mean
 from chaosblink.system.terminal import aligned
 
-DEFAULT = "default"
+DEFAULT_TAG = "default"
 """The tag of the experiments that run if the user names none."""
-ROUNDS = 3
+DEFAULT_ROUNDS = 3
 NEEDS_CLUSTER = "needs a cluster"
-STORM = "chaosblink.runs.storm"
+STORM_MODULE = "chaosblink.runs.storm"
 """The module of the step that injects a storm: waves of random faults."""
 STORM_IS_LOCAL = "a storm needs a local platform"
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
@@ -71,7 +76,7 @@ class Experiment:
     """The replica set (`@2` in a selector) that the first action hits; 0 if the plan chooses it."""
     seconds: int = 0
     """The usual duration of a round, 0 if its `extensions` do not say."""
-    rounds: int = ROUNDS
+    rounds: int = DEFAULT_ROUNDS
     """How many rounds a run has by default."""
     also_used: tuple[str, ...] = ()
     """Further client paths, besides those of the stores and of the component under fault."""
@@ -129,22 +134,22 @@ class Experiment:
         """Its name on a command line, valid in any current folder."""
         if self.called:
             return self.called
-        is_installed = known().get(self.name) == self.file
+        is_installed = installed_files().get(self.name) == self.file
         return self.name if is_installed else str(self.file)
 
     def write(self, file: Path) -> Path:
         """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
         # If this process has dropped variables of the user's shell, the experiment's commands must get them back.
-        content = as_callers(self.content) if for_commands() else dict(self.content)
-        if CONTROL not in [control.get("provider") for control in content.get("controls", ())]:
-            ours = {"name": "keep off a platform that is not ready", "provider": CONTROL}
+        content = with_shell_variables_restored(self.content) if carrier_variables() else dict(self.content)
+        if OUR_CONTROL not in [control.get("provider") for control in content.get("controls", ())]:
+            ours = {"name": "keep off a platform that is not ready", "provider": OUR_CONTROL}
             content = {
                 "steady-state-hypothesis": ANY_STATE,
                 **content,
                 "controls": [ours, *content.get("controls", ())],
             }
         # Ours comes first, because it gives the others their secrets.
-        content["controls"] = sorted(content["controls"], key=lambda control: control.get("provider") != CONTROL)
+        content["controls"] = sorted(content["controls"], key=lambda control: control.get("provider") != OUR_CONTROL)
         if "rollbacks" in content:
             content["runtime"] = {**content.get("runtime", {}), "rollbacks": {"strategy": "always"}}
         file.write_text(json.dumps(content, indent=1, default=str), encoding="utf-8")
@@ -172,9 +177,9 @@ def read(
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
         content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
-        experiment_parts.upgrade(content)
-        content = _completed(file, content, description)
-        return parsed(file, with_variables(content, variables, var_files))
+        experiment_parts.rename_old_controls(content)
+        content = _with_method_steps(file, content, description)
+        return from_content(file, with_variables(content, variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -183,23 +188,23 @@ def read(
         return Experiment(file.stem, file, {}, broken=why)
 
 
-def _completed(file: Path, content: dict[str, Any], description: Description | None) -> dict[str, Any]:
+def _with_method_steps(file: Path, content: dict[str, Any], description: Description | None) -> dict[str, Any]:
     try:
-        return methods.completed(content, description)
+        return methods.with_all_steps(content, description)
     except PlatformError as error:
         raise PlatformError(f"{file}: {error}") from None
 
 
-def parsed(file: Path, content: dict[str, Any]) -> Experiment:
+def from_content(file: Path, content: dict[str, Any]) -> Experiment:
     """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
     tags = tuple(map(str, content.get("tags", ())))
     our_actions = _our_actions(file, content)
-    content = by_environment(content, file)  # moves its secrets into environment variables
-    victims, configuration = experiment_parts.victims(file, content, our_actions)
-    content = experiment_parts.reworded(content, our_actions, configuration)
-    component = _component(file, tags, victims)
+    content = move_secrets_to_environment(content, file)  # moves its secrets into environment variables
+    victims, configuration = experiment_parts.checked_victims_and_configuration(file, content, our_actions)
+    content = experiment_parts.with_corrected_title(content, our_actions, configuration)
+    component = _component_under_fault(file, tags, victims)
     stagings = [
-        experiment_parts.staging(file, each["arguments"], configuration)
+        experiment_parts.checked_staging(file, each["arguments"], configuration)
         for each in our_actions
         if each["func"] == "staged"
     ]
@@ -207,8 +212,8 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     also_used = _also_used(file, extensions)
     if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
         raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
-    providers = [step["provider"] for step in experiment_parts.steps(file, content)]
-    storm_lengths = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
+    providers = [step["provider"] for step in experiment_parts.method_steps(file, content)]
+    storm_lengths = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM_MODULE]
     in_set = re.search(r"@(\d+)", victims[0]) if victims else None
     return Experiment(
         file.stem,
@@ -219,12 +224,12 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         component=component,
         faults=_injected_faults(our_actions, stagings),
         set_number=int(in_set[1]) if in_set else 0,
-        seconds=experiment_parts.setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
-        rounds=experiment_parts.setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
-        kind_cores=experiment_parts.setting(file, extensions, "kind_cores", scalars.whole, 0),
+        seconds=experiment_parts.number_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
+        rounds=experiment_parts.number_setting(file, extensions, "rounds", scalars.whole, DEFAULT_ROUNDS, least=1),
+        kind_cores=experiment_parts.number_setting(file, extensions, "kind_cores", scalars.whole, 0),
         local_because=str(extensions.get("local_because", "")),
         also_used=also_used,
-        storm_s=whole_number(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_S) if storm_lengths else 0,
+        storm_s=whole_number(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_STORM_S) if storm_lengths else 0,
         redis_wait=redis_wait,
         staging=next(iter(stagings), None),
         hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
@@ -233,7 +238,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
 
 def _our_actions(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the providers of the steps that inject one of our faults; PlatformError if no step can inject any."""
-    providers = [step["provider"] for step in experiment_parts.steps(file, content) if step["type"] == "action"]
+    providers = [step["provider"] for step in experiment_parts.method_steps(file, content) if step["type"] == "action"]
     ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
     if not ours and not any(map(experiment_parts.may_inject, providers)):
         wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
@@ -261,7 +266,7 @@ def _also_used(file: Path, extensions: dict[str, Any]) -> tuple[str, ...]:
     return paths
 
 
-def _component(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
+def _component_under_fault(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
     """Return the component under fault: the first that a tag names, or else a victim."""
     words = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in words if name in components.KNOWN), "")
@@ -271,14 +276,14 @@ def _component(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
     return component
 
 
-def known() -> dict[str, Path]:
+def installed_files() -> dict[str, Path]:
     """Return name and file of every experiment in `experiments/`."""
     return kinds.files_in(EXPERIMENTS)
 
 
-def every(complain: Callable[[str], None]) -> list[Experiment]:
+def read_installed(complain: Callable[[str], None]) -> list[Experiment]:
     """Return every experiment in `experiments/`; `complain` gets a line about each broken one."""
-    experiments = [read(file) for file in known().values()]
+    experiments = [read(file) for file in installed_files().values()]
     for each in experiments:
         if each.broken:
             complain(each.broken)
@@ -292,7 +297,7 @@ def find(
     description: Description | None = None,
 ) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
-    files = known()
+    files = installed_files()
     path = Path(name_or_path)
     candidates = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS / path]
     file = next((each.absolute() for each in candidates if each.is_file()), None)
@@ -315,7 +320,7 @@ def find(
 
 def _check_actions(experiment: Experiment) -> None:
     """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
-    for provider in (step["provider"] for step in experiment_parts.steps(experiment.file, experiment.content)):
+    for provider in (step["provider"] for step in experiment_parts.method_steps(experiment.file, experiment.content)):
         name = str(provider.get("func"))
         if provider.get("module") == actions.__name__ and not hasattr(actions, name):
             installed = vars(actions)["__all__"]
@@ -325,42 +330,42 @@ def _check_actions(experiment: Experiment) -> None:
             raise PlatformError(f"{experiment.file} cannot be run: there is no action {name!r}{hint}")
 
 
-def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
+def choose_installed(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
     """Return the experiments of a run: those that are named, else all, else those with the tag `default`.
 
     A broken file that has promises stays in the run, so that those promises cannot pass untested.
     """
-    check_values(options)
-    if seconds := storm_length(options):
-        return [with_storm_of(find("storm"), seconds)]
+    check_vars_have_experiment(options)
+    if seconds := requested_storm_s(options):
+        return [with_storm_length(find("storm"), seconds)]
     if not options.experiments:
         promised = {name for promise in promises.load() for name in promise.experiments}
 
         def is_wanted(each: Experiment) -> bool:
             if each.broken:
                 return each.name in promised
-            return options.everything or DEFAULT in each.tags
+            return options.everything or DEFAULT_TAG in each.tags
 
-        return list(filter(is_wanted, every(complain)))
-    experiments = named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
+        return list(filter(is_wanted, read_installed(complain)))
+    experiments = find_named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
     check_used(options.variables, [each.file for each in experiments], complain, options.var_files)
     return experiments
 
 
-def check_values(options: Options) -> None:
+def check_vars_have_experiment(options: Options) -> None:
     """Raise PlatformError if the options set values but name no experiment."""
     if (options.variables or options.var_files) and not options.experiments:
         raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
 
 
-def storm_length(options: Options) -> int:
+def requested_storm_s(options: Options) -> int:
     """Return the seconds of the storm that was asked for, 0 without one; PlatformError for contradicting options."""
     if options.storm is not None and (options.experiments or options.everything):
         raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
-    return 0 if options.storm is None else whole_number("--storm", options.storm, WAVE_S, LONGEST_S)
+    return 0 if options.storm is None else whole_number("--storm", options.storm, WAVE_S, LONGEST_STORM_S)
 
 
-def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:
+def find_named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:
     """Return each experiment that the options name, once."""
     if options.everything:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
@@ -371,7 +376,7 @@ def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experim
     return list(by_file.values())
 
 
-def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
+def with_storm_length(usual: Experiment, seconds: int) -> Experiment:
     """Return a storm with another length."""
     content = deepcopy(usual.content)
     content["method"][0]["provider"]["arguments"]["seconds"] = seconds
@@ -382,8 +387,8 @@ def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
 def table(complain: Callable[[str], None], experiments: list[Experiment] | None = None) -> str:
     """Return a table of these experiments, by default of all that are installed."""
     rows = [("experiment", "default", "a round", "tags", "title")]
-    for each in every(complain) if experiments is None else experiments:
+    for each in read_installed(complain) if experiments is None else experiments:
         if not each.broken:
-            tags = ", ".join(tag for tag in each.tags if tag != DEFAULT)
-            rows.append((each.name, "yes" if DEFAULT in each.tags else "", f"{each.seconds} s", tags, each.title))
+            tags = ", ".join(tag for tag in each.tags if tag != DEFAULT_TAG)
+            rows.append((each.name, "yes" if DEFAULT_TAG in each.tags else "", f"{each.seconds} s", tags, each.title))
     return "\n".join(aligned(rows))

@@ -1,10 +1,10 @@
 """Moves an experiment's secrets and the caller's variables into the environment, so that no file of a run holds them.
 
 A round writes the experiment to its folder, and runs the Chaos Toolkit on it in a child process. Before that,
-`by_environment` replaces each secret with a reference to a variable that the child inherits.
+`move_secrets_to_environment` replaces each secret with a reference to a variable that the child inherits.
 
-The caller is the user's shell. This process drops some of its variables, such as `PGHOST`, and `as_callers` gives them
-back to the experiment's own commands.
+The caller is the user's shell. This process drops some of its variables, such as `PGHOST`, and
+`with_shell_variables_restored` gives them back to the experiment's own commands.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from chaosblink.system import scalars
 from chaosblink.system.environment import CALLERS, CARRIED, SECRETS, as_called
 from chaosblink.system.text_files import FileError
 
-OURS = "CHAOSBLINK_"
+OUR_VARIABLE_PREFIX = "CHAOSBLINK_"
 """Prefix of the variables that a round sets for its experiment."""
-LITERALS = "given by chaosblink"
+EXTRACTED_SECRETS_GROUP = "given by chaosblink"
 """The group in an experiment's `secrets` that holds the secrets which we took out of its steps."""
-SECRET = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?key", re.IGNORECASE)
+SECRET_NAME = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?key", re.IGNORECASE)
 """Names of arguments, headers and configuration whose values are secrets."""
 REFERENCE = re.compile(r"\$[{\w]")
 """Matches a reference that the toolkit replaces with a configuration value or a secret."""
-_CARRIABLE = re.compile(rf"(?a)(?!{OURS}|PATH$|\d)\w+")
+_CARRIABLE = re.compile(rf"(?a)(?!{OUR_VARIABLE_PREFIX}|PATH$|\d)\w+")
 """Matches the names that a shell can export, except for PATH and our own."""
 EMBEDDED_SECRET = re.compile(
     r"""(://[^/\s:@]*:(?=[^/\s]*@) | \b(?:Bearer|Basic)[ ] | --(?:password|token)[ ]
@@ -42,7 +42,7 @@ EMBEDDED_SECRET = re.compile(
 )
 """A secret within a URL or a command line (group 2), after the text that gives it away (group 1).
 
-Examples: `://user:SECRET@host`, `Bearer SECRET`, `--token SECRET` and `password=SECRET`.
+Examples: `://user:SECRET_NAME@host`, `Bearer SECRET_NAME`, `--token SECRET_NAME` and `password=SECRET_NAME`.
 """
 _numbers = itertools.count(1)
 
@@ -52,7 +52,7 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
     configuration = dict(content.get("configuration", {}))
     secrets = dict(content.get("secrets", {}))
     for file in map(Path, files):
-        blocks_of_file = variables.of_file(file, configuration)
+        blocks_of_file = variables.read_var_file(file, configuration)
         configuration |= blocks_of_file["configuration"]
         for group, entries in blocks_of_file.get("secrets", {}).items():
             # A mapping with a `type` is one reference, for example to Vault, and can only be replaced as a whole.
@@ -60,44 +60,48 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
             secrets[group] = {**secrets[group], **entries} if mergeable else entries
     for pair in pairs:
         name, equals, _ = pair.partition("=")
-        if equals and (SECRET.search(name) or EMBEDDED_SECRET.search(pair)):
+        if equals and (SECRET_NAME.search(name) or EMBEDDED_SECRET.search(pair)):
             raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
-        configuration |= variables.of_pair(pair, configuration)
+        configuration |= variables.parse_var_option(pair, configuration)
     for name, value in configuration.items():
-        if SECRET.search(name) and not isinstance(scalars.meant(value), bool | dict):
+        if SECRET_NAME.search(name) and not isinstance(scalars.meant(value), bool | dict):
             configuration[name] = scalars.as_written(value)  # the password 010 is no number
     blocks = {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
-    return value_types.settled(content | blocks)
+    return value_types.with_final_types(content | blocks)
 
 
-def for_commands() -> dict[str, str]:
-    """Return the variables that the commands of `as_callers` read; empty if this process has changed none."""
-    return {carrier: CALLERS[name] for name, carrier in _carriers().items()}
+def carrier_variables() -> dict[str, str]:
+    """Return the variables that `with_shell_variables_restored` needs; empty if this process has changed none."""
+    return {carrier: CALLERS[name] for name, carrier in _carrier_names().items()}
 
 
-def _carriers() -> dict[str, str]:
+def _carrier_names() -> dict[str, str]:
     """Map each variable of the caller that this process dropped or changed to a new name that carries its value."""
     carriers = {}
     for name, value in CALLERS.items():
         if os.environ.get(name) != value and _CARRIABLE.fullmatch(name):
-            prefix = SECRETS if SECRET.search(name) else CARRIED  # our control hides the values with the first prefix
+            prefix = (
+                SECRETS if SECRET_NAME.search(name) else CARRIED
+            )  # our control hides the values with the first prefix
             carriers[name] = f"{prefix}{name}"
     return carriers
 
 
-def as_callers(node: Any) -> Any:
+def with_shell_variables_restored(node: Any) -> Any:
     """Return an experiment whose commands (`type: process`) start in a shell that exports the caller's variables.
 
     Without `PGHOST` or `VAULT_ADDR`, a user's `psql` or `vault` would silently talk to another server, and the toolkit
     cannot give a command an environment of its own.
     """
     if isinstance(node, list):
-        return [as_callers(each) for each in node]
+        return [with_shell_variables_restored(each) for each in node]
     if not isinstance(node, dict):
         return node
     if node.get("type") != "process" or "path" not in node:
-        return {name: value if name == "arguments" else as_callers(value) for name, value in node.items()}
-    exports = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carriers().items())
+        return {
+            name: value if name == "arguments" else with_shell_variables_restored(value) for name, value in node.items()
+        }
+    exports = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carrier_names().items())
     # The toolkit takes a command's arguments as one text for a shell, as a mapping of options, or as a list.
     arguments = node.get("arguments") or []
     if isinstance(arguments, str):
@@ -106,23 +110,23 @@ def as_callers(node: Any) -> Any:
     return node | {"path": "sh", "arguments": ["-c", f'{exports}exec "$@"', "sh", node["path"], *words]}
 
 
-def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
+def move_secrets_to_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
     """Return the experiment with its secrets replaced by references to this process's environment.
 
     The toolkit inherits that environment. We also add the caller's variables that the experiment reads but this process
     has dropped, such as `PGHOST`. Raise FileError if a variable is not set or Vault does not answer.
     """
-    references = _References(file)
+    references = _SecretExtractor(file)
     rewritten = {**content, "configuration": references.configuration(content.get("configuration", {}))}
     for part in {"steady-state-hypothesis", "method", "rollbacks", "controls"} & set(content):
         rewritten[part] = references.activities(content[part])
     rewritten["secrets"] = references.secrets(content.get("secrets", {}), rewritten["configuration"])
     if references.literals:
-        rewritten["secrets"][LITERALS] = references.literals
+        rewritten["secrets"][EXTRACTED_SECRETS_GROUP] = references.literals
     return {key: value for key, value in rewritten.items() if value or key in content}  # adds no empty block
 
 
-class _References:
+class _SecretExtractor:
     """Replaces the values of one experiment's file with references to the environment."""
 
     def __init__(self, file: Path) -> None:
@@ -132,7 +136,7 @@ class _References:
 
     def configuration(self, entries: dict[str, Any]) -> dict[str, Any]:
         """Return a `configuration` block with its secrets replaced."""
-        return {name: self._setting(value, bool(SECRET.search(name))) for name, value in entries.items()}
+        return {name: self._setting(value, bool(SECRET_NAME.search(name))) for name, value in entries.items()}
 
     def _setting(self, value: Any, secret: bool) -> Any:
         """Return one entry of `configuration`, replaced if it is a secret or contains one."""
@@ -169,7 +173,7 @@ class _References:
                 name: self._value(
                     value,
                     in_arguments or name in ("arguments", "headers", "url"),
-                    is_secret=in_arguments and bool(SECRET.search(str(name))),
+                    is_secret=in_arguments and bool(SECRET_NAME.search(str(name))),
                 )
                 for name, value in node.items()
             }
@@ -198,7 +202,11 @@ class _References:
 
     def _copied_variable(self, entry: Any, secret: bool) -> Any:
         """Return an `env` entry that points to a copy of its variable, because this process may drop the original."""
-        if not isinstance(entry, dict) or entry.get("type") != "env" or str(entry["key"]).startswith(OURS):
+        if (
+            not isinstance(entry, dict)
+            or entry.get("type") != "env"
+            or str(entry["key"]).startswith(OUR_VARIABLE_PREFIX)
+        ):
             return entry
         value = CALLERS.get(entry["key"], os.environ.get(entry["key"]))
         text = entry.get("default") if value is None else value

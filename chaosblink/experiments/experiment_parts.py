@@ -16,7 +16,7 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 
 from chaosblink import actions
-from chaosblink.experiments.experiment_environment import OURS
+from chaosblink.experiments.experiment_environment import OUR_VARIABLE_PREFIX
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.injection import arguments
 from chaosblink.injection.staged import Staging
@@ -35,7 +35,7 @@ _RENAMED_CONTROLS = dict.fromkeys(
 """The modules that experiment files of 0.1.0 name, each with its present name."""
 
 
-def upgrade(content: dict[str, Any]) -> None:
+def rename_old_controls(content: dict[str, Any]) -> None:
     """Give the controls of a file from an earlier release their present names."""
     for control in content.get("controls", ()):
         provider = control.get("provider", {})
@@ -43,16 +43,20 @@ def upgrade(content: dict[str, Any]) -> None:
             provider["module"] = present
 
 
-def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
+def checked_victims_and_configuration(
+    file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]
+) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
     entries = content.get("configuration", {})
     # Some settings have no value until a round runs: those from a variable that the round sets, or from a probe.
-    deferred = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
+    deferred = {
+        name for name, entry in entries.items() if OUR_VARIABLE_PREFIX in str(entry) or "'provider':" in str(entry)
+    }
     configuration = load_configuration({name: entry for name, entry in entries.items() if name not in deferred})
     written = [each["arguments"]["victim"] for each in our_actions if "victim" in each.get("arguments", ())]
     resolved = substitute(written, configuration, None)
     for victim in resolved:
-        if victim is not None and (why := _misnamed(str(victim), deferred)):
+        if victim is not None and (why := _selector_mistake(str(victim), deferred)):
             raise PlatformError(f"{file}: {why}")
     try:
         arguments.prepare(content, configuration, deferred)
@@ -61,7 +65,7 @@ def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any
     return resolved, configuration
 
 
-def reworded(
+def with_corrected_title(
     content: dict[str, Any], our_actions: list[dict[str, Any]], configuration: dict[str, Any]
 ) -> dict[str, Any]:
     """Correct an experiment's title and event if its setting `clients` makes a partition cut off the clients too."""
@@ -85,7 +89,7 @@ def _with_clients(text: str) -> str:
     return next((text.replace(old, new) for old, new in _WITH_CLIENTS.items() if old in text), text)
 
 
-def setting(
+def number_setting(
     file: Path, extensions: dict[str, Any], name: str, convert: Callable[[Any], int], default: int, least: int = 0
 ) -> int:
     """Return a number among an experiment's `extensions`; PlatformError if it is invalid."""
@@ -98,7 +102,7 @@ def setting(
     return number
 
 
-def staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> Staging:
+def checked_staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> Staging:
     """Return the stage of a failover at which the action `staged` acts, and how; PlatformError if it cannot work."""
     values = arguments.converted(actions.staged, substitute(written, configuration, None))
     planned = Staging(**{name: value for name, value in values.items() if name != "ttl"})
@@ -107,7 +111,7 @@ def staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) 
     return planned
 
 
-def _misnamed(victim: str, deferred: set[str]) -> str:
+def _selector_mistake(victim: str, deferred: set[str]) -> str:
     """Return why a victim can never be found, or "". `deferred` are the settings that have no value before a round."""
     placeholders = Template(victim).get_identifiers()
     if placeholders:
@@ -119,7 +123,7 @@ def _misnamed(victim: str, deferred: set[str]) -> str:
     return selectors.mistake(selector)
 
 
-def steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
+def method_steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the steps of the method, each `ref` replaced by the step that it names."""
     steady = content.get("steady-state-hypothesis", {}).get("probes", [])
     by_name = {step["name"]: step for step in [*steady, *content["method"]] if "ref" not in step}

@@ -23,7 +23,7 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components.other_servers import is_other
 from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
-from chaosblink.experiments.experiment import DEFAULT, Experiment
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.experiments.experiment_environment import with_variables
 from chaosblink.experiments.methods import Description
 from chaosblink.experiments.options import Options
@@ -34,11 +34,11 @@ from chaosblink.platforms.file.method_settings import EXPERIMENTS
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.system.plugins import installed
 
-_ALIKE = 0.92
+_TYPO_SIMILARITY = 0.92
 """Names that are this similar (difflib's ratio, 0 to 1) differ by one or two letters."""
 
 
-def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
+def generated_experiments(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
     """Return all generated experiments by name. `storm_s` is the length of the one that injects random faults.
 
     Those for kinds of server that the file lacks are included, so that naming one gets a reason and not "unknown".
@@ -46,25 +46,27 @@ def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
     installed_kinds = [kind for kind in components.describable() if kind in installed("components")]
     # The file's `other` servers are not products that we know, so no method applies to them.
     kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other(kind))
-    from_methods = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
-    return from_methods | single_points.experiments(usable(parts))
+    from_methods = for_platform.experiments_from_methods(Description(usable_entries(parts).content), kinds, storm_s)
+    return from_methods | single_points.experiments(usable_entries(parts))
 
 
-def experiments(parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None) -> list[Experiment]:
+def choose_experiments(
+    parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None
+) -> list[Experiment]:
     """Return the experiments that the options name, or else the default ones that the file allows."""
-    experiment.check_values(options)
-    storm_s = experiment.storm_length(options)
-    generated = catalogue(parts, storm_s)
+    experiment.check_vars_have_experiment(options)
+    storm_s = experiment.requested_storm_s(options)
+    generated = generated_experiments(parts, storm_s)
     description = Description(parts.content)
 
     def find(name: str) -> Experiment:
-        built_in = generated.get(name) or single_points.of_one_server(name, parts)
-        return built_in or _users_own(name, options, description)
+        built_in = generated.get(name) or single_points.one_server_placeholder(name, parts)
+        return built_in or _read_users_experiment(name, options, description)
 
     named_files = [Path(name).stem for name in options.experiments]
     _check_names(parts, [*generated, WATCHED, *named_files])
     if options.experiments:
-        named = experiment.named(options, find)
+        named = experiment.find_named(options, find)
         has_variables = options.variables or options.var_files
         return _apply_variables(named, options, description, complain) if has_variables else named
     if storm_s:
@@ -72,18 +74,18 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
     if options.everything:
         wanted = [each for each in generated.values() if not each.only_if_named]
     else:
-        wanted = [each for each in generated.values() if DEFAULT in each.tags]
-    runnable = [each for each in wanted if not refusals.lacking(each, parts)]
+        wanted = [each for each in generated.values() if DEFAULT_TAG in each.tags]
+    runnable = [each for each in wanted if not refusals.what_file_lacks(each, parts)]
     if not runnable:
         return wanted  # so that the caller can say what the file lacks for each
     return runnable
 
 
-def _users_own(path: str, options: Options, description: Description) -> Experiment:
+def _read_users_experiment(path: str, options: Options, description: Description) -> Experiment:
     """Return the experiment in a user's file; PlatformError if `path` is no file."""
     if not Path(path).is_file():
         of_a_plugin = experiment.find(path)  # raises the error for a name that does not exist at all
-        why = f"{path} cannot be run with --platform: {refusals.why_not_shared(of_a_plugin)}"
+        why = f"{path} cannot be run with --platform: {refusals.why_only_for_plugin_platform(of_a_plugin)}"
         raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
     own = experiment.find(path, options.variables, options.var_files, description)
     back_within = description.settings(own.component, own.name).back_within
@@ -94,16 +96,17 @@ def _users_own(path: str, options: Options, description: Description) -> Experim
 def _check_names(parts: Parts, known: list[str]) -> None:
     """Raise PlatformError if the platform file sets limits for an experiment whose name it misspells.
 
-    The keys of the file's block `experiments` are names or patterns, and a typo would silently drop a limit. A name
-    that resembles no `known` one is accepted, because it may be a user's own experiment that is not part of this run.
+    The keys of the file's block `choose_experiments` are names or patterns, and a typo would silently drop a limit. A
+    name that resembles no `known` one is accepted, because it may be a user's own experiment that is not part of this
+    run.
     """
     for name in parts.content.get(EXPERIMENTS, {}):
-        if fnmatch.filter(known, name) or single_points.of_one_server(name, parts):
+        if fnmatch.filter(known, name) or single_points.one_server_placeholder(name, parts):
             continue
         file = Path(name)
         if file.suffix in (".yaml", ".yml", ".json"):
             raise PlatformError(f"{EXPERIMENTS}.{name} names a file: write {file.stem}")
-        for similar in get_close_matches(name, known, cutoff=_ALIKE):
+        for similar in get_close_matches(name, known, cutoff=_TYPO_SIMILARITY):
             is_numbered_variant = _without_numbers(similar) == _without_numbers(name)  # `slow-2` beside `slow-1`
             if not is_numbered_variant:
                 raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {similar}?")
@@ -129,7 +132,7 @@ def _apply_variables(
         has_settings = original.name in templates and "configuration" in templates[original.name]
         if not has_settings:
             return original
-        parsed = experiment.parsed(original.file, filled[original.name])
+        parsed = experiment.from_content(original.file, filled[original.name])
         return replace(original, content=parsed.content, title=parsed.title, staging=parsed.staging)
 
     return [with_new_values(each) for each in named]
@@ -140,14 +143,16 @@ def _template(generated: Experiment, description: Description) -> dict[str, Any]
     if not generated.method:
         return generated.content
     # A method makes one experiment for each role that it hits, such as leader and follower.
-    roles = methods.shared()[generated.method].roles(generated.component)
-    content_by_name = dict(methods.new(generated.method, generated.component, role, description) for role in roles)
+    roles = methods.shared_methods()[generated.method].roles(generated.component)
+    content_by_name = dict(
+        methods.generate_experiment(generated.method, generated.component, role, description) for role in roles
+    )
     return content_by_name.get(generated.name, generated.content)
 
 
-def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
+def usable_entries(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
     """Return the file without the entries that depend on a missing one, such as a pooler without its database."""
-    incomplete = {kind: why for kind in parts if (why := refusals.missing(kind, parts))}
+    incomplete = {kind: why for kind in parts if (why := refusals.missing_entry(kind, parts))}
     for kind, why in incomplete.items():
         progress(f"{components.KNOWN[kind].title} is not tried: {why}")
     return Parts({kind: entry for kind, entry in parts.content.items() if kind not in incomplete})

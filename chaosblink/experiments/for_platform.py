@@ -4,9 +4,9 @@ The file (`description`) lists the user's components, which are kinds of server,
 `back_within`. It may also list *paths*: HTTP requests to the user's application. For a *managed* service, we see only
 one endpoint. A *stock client* is a store's ordinary client library, and a *storm* is a series of random faults.
 
-A *method* is a template for one fault, such as `kill`, and `experiments` applies each to each component.
+A *method* is a template for one fault, such as `kill`, and `experiments_from_methods` applies each to each component.
 
-A *promise* is a limit that a run checks, and `promised` makes them from the engine's templates. In such a template,
+A *promise* is a limit that a run checks, and `promises_for` makes them from the engine's templates. In such a template,
 `applies_to` and `needs` say which experiments it judges, and `for_each` repeats it for each store or path. Each `$word`
 and the name of a bound are filled in from the experiment and the description.
 """
@@ -24,8 +24,8 @@ from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.components import store_for
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.experiments import experiment, experiment_parts, methods, storm_plan
-from chaosblink.experiments.experiment import DEFAULT, Experiment
-from chaosblink.history import OWN_LOAD, OWN_PATH, READ_BACK, own_path
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.history import READ_BACK_KEY, USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, user_path_name
 from chaosblink.judgement import kinds, promises
 from chaosblink.judgement.checkers import checker, of_kind
 from chaosblink.judgement.checkers.facts import names
@@ -37,9 +37,9 @@ from chaosblink.system import plugins, scalars
 STORM = "storm"
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
-ONLY_LEADER = "an endpoint shows only the server that leads"
-"""Why a managed service, of which we see one endpoint, leaves promises not run. `UNCHECKED` lists their subjects."""
-UNCHECKED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
+WHY_UNCHECKED_IF_MANAGED = "an endpoint shows only the server that leads"
+"""Why a managed service, of which we see one endpoint, leaves promises not run."""
+UNCHECKED_IF_MANAGED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
 ENDPOINT_SENTENCES = {
     "nothing-acknowledged-is-lost": (
         "No acknowledged write is lost or duplicated behind the endpoint, and no refused write is stored"
@@ -54,12 +54,14 @@ REPEATED_OUTAGES = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
 ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 
-def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
+def experiments_from_methods(
+    description: Description, components: Iterable[str], storm_s: int = 0
+) -> dict[str, Experiment]:
     """Return the experiment of each method for each of these components, and a storm through the described stores."""
     generated = []
     for component in components:
-        for name, method in methods.shared().items():
-            is_for_managed_services = methods.THROUGH_ENDPOINT in method.tags
+        for name, method in methods.shared_methods().items():
+            is_for_managed_services = methods.MANAGED_SERVICE_TAG in method.tags
             if component in description.managed or not is_for_managed_services:
                 generated += [_from_method(name, component, role, description) for role in method.roles(component)]
     if stormed_stores := list(storm_plan.victims_among(description.components)):
@@ -71,28 +73,28 @@ def _storm(store_names: list[str], description: Description, seconds: int) -> Ex
     """Return the storm. A method takes one component, so we make it for the first store and then tag it with all."""
     slowest = max(description.settings(store, STORM).redundant_within for store in store_names)
     storm = _from_method(STORM, store_names[0], role="", description=description, redundant_within=slowest)
-    storm = experiment.with_storm_of(storm, seconds)
+    storm = experiment.with_storm_length(storm, seconds)
     tags = (*store_names, STORM)
     return replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1)
 
 
 def _from_method(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
-    name, content = methods.new(method, component, role, description, **settings)
-    made = experiment.parsed(Path(name), content)
+    name, content = methods.generate_experiment(method, component, role, description, **settings)
+    made = experiment.from_content(Path(name), content)
     return replace(
         made,
         rounds=made.rounds if made.sees_recovery else 1,  # otherwise we cannot tell when a second fault is safe
         called=name,
         method=method,
         set_number=1,  # an entry of a platform file is a single replica set
-        only_if_named=methods.shared()[method].only_if_named,
+        only_if_named=methods.shared_methods()[method].only_if_named,
         back_within_s=description.settings(component, name).back_within,
     )
 
 
-def promised(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
+def promises_for(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
     """Return the promises of these experiments; `copies` is the number of each store's servers."""
-    binders = [_Binder(each, description, copies) for each in chosen]
+    binders = [_PromiseMaker(each, description, copies) for each in chosen]
     by_id: dict[str, Promise] = {}
     for template in promises.of_engine():
         for binder in (each for each in binders if each.is_judged_by(template)):
@@ -105,7 +107,7 @@ def promised(chosen: Iterable[Experiment], description: Description, copies: Map
     return list(by_id.values())
 
 
-def _own_labels(chosen: Experiment) -> kinds.Labels:
+def _labels_of_users_experiment(chosen: Experiment) -> kinds.Labels:
     """Return the labels by which promises select a user's own experiment. Most of its own tags are ignored."""
     tags = (chosen.component, "own-file")
     if chosen.storm_s:
@@ -122,7 +124,7 @@ def _injects_a_fault(provider: dict[str, Any]) -> bool:
     return experiment_parts.may_inject(provider)
 
 
-class _Binder:
+class _PromiseMaker:
     """Selects the promise templates that judge one experiment, and fills in their words and bounds."""
 
     def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
@@ -138,7 +140,9 @@ class _Binder:
             self._hit = [tag for tag in chosen.tags if tag in description.components]
         if chosen.component == SERVERS:
             self._hit = description.components or self._hit
-        self._labels = _own_labels(chosen) if chosen.has_file else kinds.Labels(chosen.tags, chosen.method)
+        self._labels = (
+            _labels_of_users_experiment(chosen) if chosen.has_file else kinds.Labels(chosen.tags, chosen.method)
+        )
         self._stores = {name: store for name in description.components if (store := stores.kind(name))}
         self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
         """The stores that must lose no acknowledged write."""
@@ -176,7 +180,7 @@ class _Binder:
         """Yield the promises of a template: one, or one for each store or path that its `for_each` selects."""
         if not template.get("for_each"):
             promise = self._filled(template, self._words(), self._bounds())
-            pieces = _for_endpoint(promise) if self._description.managed else [promise]
+            pieces = _split_for_managed_service(promise) if self._description.managed else [promise]
             yield from map(self._with_scope, pieces)
         elif template["for_each"] in ("store", "lossy_store", "other_store"):
             yield from map(self._with_scope, self._for_each_store(template))
@@ -188,20 +192,20 @@ class _Binder:
         for name, path in self._description.paths.items():
             # `for_each: path` selects every path. The other values select those whose writes we read back, by
             # whether some of these may be lost.
-            kind_of_path = next((key for key in ("may_lose", READ_BACK) if key in path), "")
+            kind_of_path = next((key for key in ("may_lose", READ_BACK_KEY) if key in path), "")
             if template["for_each"] in ("path", kind_of_path):
                 bounds = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
-                words = self._words(name=name, path=own_path(name, path), application=OWN_PATH + name)
+                words = self._words(name=name, path=user_path_name(name, path), application=USER_PATH_PREFIX + name)
                 yield self._filled(template, words, self._bounds() | bounds)
         if self._description.has_locustfile and template["for_each"] == "path":
-            yield self._filled(template, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
+            yield self._filled(template, self._words(name="locustfile", path=USER_LOCUSTFILE_PATH), self._bounds())
 
     def _with_scope(self, promise: Promise) -> Promise:
         """Add to a promise about lost writes which clients it does not cover."""
         uncovered = []
         for name, path in self._description.paths.items():
             writes = str(path.get("method", "GET")).upper() not in READING_METHODS
-            if writes and READ_BACK not in path:
+            if writes and READ_BACK_KEY not in path:
                 uncovered.append(f"the path {name}")
         if self._description.has_locustfile:
             uncovered.append("the locustfile")
@@ -224,7 +228,7 @@ class _Binder:
     def _filled(self, template: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
         """Return the promise of a template. `bounds` are in seconds, and a promise has milliseconds."""
         fields = {key: value for key, value in template.items() if key not in promises.OF_ENGINE_ONLY}
-        fields = {"source": "the platform file", **_with_words(fields, words), "experiments": []}
+        fields = {"source": "the platform file", **_substituted(fields, words), "experiments": []}
         if fields["bound"] in BOUNDS:
             fields["bound"] = 1000 * bounds[fields["bound"]]
         return Promise(**fields)
@@ -243,8 +247,8 @@ class _Binder:
     def _words(self, **more: str) -> dict[str, Any]:
         """Return the value of each `$word` in a template."""
         chosen = self._chosen
-        is_default = DEFAULT in self._labels.tags
-        we_undo_it = methods.HELD in self._labels.tags  # otherwise the fault ends by itself
+        is_default = DEFAULT_TAG in self._labels.tags
+        we_undo_it = methods.HELD_TAG in self._labels.tags  # otherwise the fault ends by itself
         event = "the fault" if chosen.has_file else kinds.extension(chosen.content)["event"]
         fault_name = chosen.name.removeprefix(f"{chosen.component}-")
         return more | {
@@ -261,9 +265,9 @@ class _Binder:
         }
 
 
-def _for_endpoint(promise: Promise) -> Iterator[Promise]:
+def _split_for_managed_service(promise: Promise) -> Iterator[Promise]:
     """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
-    unchecked = replace(promise, checker="not_run", arguments={"why": ONLY_LEADER})
+    unchecked = replace(promise, checker="not_run", arguments={"why": WHY_UNCHECKED_IF_MANAGED})
     if checker(promise.checker).needs_servers:
         yield unchecked
     elif promise.id in ENDPOINT_SENTENCES:
@@ -276,12 +280,12 @@ def _for_endpoint(promise: Promise) -> Iterator[Promise]:
         )
 
 
-def _with_words(value: Any, words: dict[str, Any]) -> Any:
+def _substituted(value: Any, words: dict[str, Any]) -> Any:
     """Replace each `$word` in a value. A text that is only one word takes that word's type."""
     if isinstance(value, dict):
-        return {key: _with_words(each, words) for key, each in value.items()}
+        return {key: _substituted(each, words) for key, each in value.items()}
     if isinstance(value, list):
-        return [_with_words(each, words) for each in value]
+        return [_substituted(each, words) for each in value]
     if not isinstance(value, str):
         return value
     is_single_word = value.startswith("$") and value[1:] in words

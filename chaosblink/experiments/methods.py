@@ -38,7 +38,14 @@ from chaosblink.system import plugins, scalars, yaml_files
 from chaosblink.system.locations import EXPERIMENTS
 from chaosblink.system.schemas import did_you_mean
 
-__all__ = ["SETTINGS_SCHEMA", "Description", "complete", "completed", "new", "shared"]
+__all__ = [
+    "SETTINGS_SCHEMA",
+    "Description",
+    "add_steps_in_place",
+    "generate_experiment",
+    "shared_methods",
+    "with_all_steps",
+]
 
 Content = dict[str, Any]
 BY_ITSELF = "by-itself"
@@ -50,26 +57,26 @@ _AFTER_SERVICE = "after-the-clients-are-served"
 """Like AFTER_FAILOVER, but it also waits for the clients if no leader is hit, because the undo would end a hang."""
 ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART, _AFTER_SERVICE)
 """The values of `ends`, which says when a method's fault is undone."""
-HELD, HEALS = "held-then-undone", "heals-itself"
+HELD_TAG, HEALS_TAG = "held-then-undone", "heals-itself"
 """The tags of an experiment whose fault we undo, and of one whose fault ends by itself."""
-UNTIL_SERVED = "held-until-served"
+UNTIL_SERVED_TAG = "held-until-served"
 """The tag of an experiment that undoes its fault only when the clients are served without the victim."""
-THROUGH_ENDPOINT = "through-endpoint"
+MANAGED_SERVICE_TAG = "through-endpoint"
 """The tag of a method for managed services."""
 BOTH_LEAD_S = 5
 """Seconds for which a fault outlasts the failover, so that two leaders would both acknowledge writes."""
-HELD_S = 10
+DEFAULT_HOLD_S = 10
 """Seconds for which a fault lasts that causes no failover, unless the description says otherwise."""
-LATE_S = 5
+REDUNDANCY_GRACE_S = 5
 """Seconds by which the wait for redundancy outlasts twice its bound, so that a miss is proven on any machine."""
-SPARE_S = 60
+TTL_MARGIN_S = 60
 """Seconds that a fault's time to live adds to its steps. After that time, a fault undoes itself."""
 LONGEST_TTL_S = 3600
 """The longest time to live that our agents in a cluster accept."""
 _LONGEST_ESTIMATE_S = 900
 """The most seconds of a time to live that count for the estimate of a round's duration."""
 CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
-CONTROL = {"type": "python", "module": "chaosblink.controls"}
+OUR_CONTROL = {"type": "python", "module": "chaosblink.controls"}
 """The provider of our Chaos Toolkit control."""
 WRITTEN_OUT = ("steady-state-hypothesis", "method", "rollbacks")
 """The parts of its shared method that a default experiment's file repeats, so that a reader can see them."""
@@ -112,7 +119,7 @@ class Method:
 
 
 @cache
-def shared() -> dict[str, Method]:
+def shared_methods() -> dict[str, Method]:
     """Return every method by the name of its file."""
     return {file.stem: Method(**yaml_files.read_yaml(file)) for file in sorted((EXPERIMENTS / METHODS).glob("*.yaml"))}
 
@@ -124,12 +131,14 @@ def installed_description() -> Description:
     return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
-def new(method: str, component: str, role: str, description: Description, **settings: Any) -> tuple[str, Content]:
+def generate_experiment(
+    method: str, component: str, role: str, description: Description, **settings: Any
+) -> tuple[str, Content]:
     """Return the name and the content of the experiment that applies a method to a component's role."""
     content: Content = {
         "tags": [component],
         "extensions": [{"name": "chaosblink", "method": method, "role": role, **settings}],
-        "controls": [{"name": "chaosblink", "provider": CONTROL}],
+        "controls": [{"name": "chaosblink", "provider": OUR_CONTROL}],
     }
     applied = _AppliedMethod(content, description)
     content |= {
@@ -139,10 +148,10 @@ def new(method: str, component: str, role: str, description: Description, **sett
     }
     if "kubernetes" in applied.tags:  # a pod is reported ready only seconds after it serves, so do not check again
         content["runtime"] = {"hypothesis": {"strategy": "before-method-only"}}
-    return applied.name, completed(content, description)
+    return applied.name, with_all_steps(content, description)
 
 
-def completed(content: Content, description: Description | None = None) -> Content:
+def with_all_steps(content: Content, description: Description | None = None) -> Content:
     """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
     if not {"method", "ends"} & extension(content).keys():
         return content
@@ -170,9 +179,9 @@ def completed(content: Content, description: Description | None = None) -> Conte
     return result
 
 
-def complete(experiment: Content, configuration: Content) -> None:
+def add_steps_in_place(experiment: Content, configuration: Content) -> None:
     """Complete in place the experiment that the Chaos Toolkit has loaded, with its configuration."""
-    whole = dict(completed(experiment))
+    whole = dict(with_all_steps(experiment))
     experiment.clear()
     experiment.update(whole)
     for name, value in experiment.get("configuration", {}).items():
@@ -237,8 +246,8 @@ class _AppliedMethod:
         of_role = self.method.leader_tags if self._hits_leader else self.method.other_tags
         if self._kind.all_write and "default" in self.method.leader_tags:  # any server stands for the leader
             of_role = ["default", *of_role]
-        ending = HEALS if self.ends == BY_ITSELF and HELD not in self.method.tags else HELD
-        served = [UNTIL_SERVED] if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE) else []
+        ending = HEALS_TAG if self.ends == BY_ITSELF and HELD_TAG not in self.method.tags else HELD_TAG
+        served = [UNTIL_SERVED_TAG] if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE) else []
         return list(dict.fromkeys([self._component, *self.method.tags, *of_role, ending, *served]))
 
     @property
@@ -249,11 +258,11 @@ class _AppliedMethod:
     @property
     def _healthy_word(self) -> str:
         """The word for a healthy component in the names of steps. An endpoint shows no redundancy."""
-        return "in service" if THROUGH_ENDPOINT in self.method.tags else "redundant"
+        return "in service" if MANAGED_SERVICE_TAG in self.method.tags else "redundant"
 
     @property
     def _redundant_within(self) -> int:
-        return max(BOUNDS_HELD * self.settings.redundant_within, self.settings.back_within) + LATE_S
+        return max(BOUNDS_HELD * self.settings.redundant_within, self.settings.back_within) + REDUNDANCY_GRACE_S
 
     @property
     def _ttl(self) -> int:
@@ -265,7 +274,7 @@ class _AppliedMethod:
         failover = FAILOVER_S if "staged" in tags else LONGEST_FAILOVER_S  # a stage is awaited for all this time
         back_off = BACK_OFF_S if "kill" in tags else 0
         held = max(BOUNDS_HELD * settings.back_within, settings.hold_for, failover)
-        return settings.ttl or int(held + SPARE_S + back_off)
+        return settings.ttl or int(held + TTL_MARGIN_S + back_off)
 
     def _names(self) -> Content:
         """Return the value of each `${name}` in a method's name and event."""
@@ -309,9 +318,9 @@ class _AppliedMethod:
         steps = deepcopy(self.method.steps)
         is_shared_method = "method" in extension(self._content)
         if is_shared_method:
-            steps = substitute([_in_full(step) for step in steps], self._words(), None)
+            steps = substitute([_expanded_step(step) for step in steps], self._words(), None)
         if self.ends in (AFTER_A_WHILE, _AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
-            steps[-1]["pauses"] = {"after": self.settings.hold_for or HELD_S}
+            steps[-1]["pauses"] = {"after": self.settings.hold_for or DEFAULT_HOLD_S}
         yield from steps
         if self.ends == AFTER_RESTART:
             yield _probe("every killed server has been restarted", "runs_again")
@@ -342,16 +351,16 @@ def _method_of(content: Content) -> Method:
         if own["ends"] not in ENDINGS or not steps:
             raise PlatformError(f"`ends` takes {', '.join(ENDINGS)}, and needs steps in `method`")
         return Method(steps, own["ends"])
-    if (name := str(own["method"])) not in shared():
+    if (name := str(own["method"])) not in shared_methods():
         raise PlatformError(
-            f"there is no method {name}{did_you_mean(name, shared()) or f' in {EXPERIMENTS / METHODS}'}"
+            f"there is no method {name}{did_you_mean(name, shared_methods()) or f' in {EXPERIMENTS / METHODS}'}"
         )
     if steps or "ends" in own:
         raise PlatformError(f"it names the method {name} and has its own steps or `ends`: remove one of them")
-    return shared()[name]
+    return shared_methods()[name]
 
 
-def _in_full(step: Content) -> Content:
+def _expanded_step(step: Content) -> Content:
     """Return a step of a shared method, which only names its `action` or `probe`, as the Chaos Toolkit needs it."""
     kind = "action" if "action" in step else "probe"
     full = _step(kind, step["name"], step.get("module", f"chaosblink.{kind}s"), step[kind], step.get("arguments", {}))

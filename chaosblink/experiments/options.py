@@ -5,7 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data", "if_possible", "baseline_rates")
+JUDGING_OPTIONS = (
+    "confirm",
+    "slow_machine",
+    "strict",
+    "known",
+    "find_load",
+    "deletes_data",
+    "if_possible",
+    "baseline_rates",
+)
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
@@ -47,7 +56,7 @@ class Options:
         """Return the options with a seed, and with the content of the `--known` file, which a Job could not read."""
         from chaosblink.experiments import seeds  # `--help` does not need its imports
 
-        seeded = self if self.seed is not None else replace(self, seed=seeds.drawn(self.experiments))
+        seeded = self if self.seed is not None else replace(self, seed=seeds.draw_seed(self.experiments))
         if not self.known:
             return seeded
         from chaosblink.judgement.deciding import known  # `--help` does not need its imports

@@ -51,34 +51,36 @@ class PlannedRound:
     """Whether the machine was too slow to time the round that this one repeats. Its times then replace those."""
 
 
-def order(names: Iterable[str], seed: int | None) -> list[str]:
+def shuffled_names(names: Iterable[str], seed: int | None) -> list[str]:
     """Return the order in which experiments are run."""
     drawn = sorted(names)
     random.Random(seed).shuffle(drawn)
     return drawn
 
 
-def ordered(experiments: Iterable[Experiment], seed: int | None) -> list[Experiment]:
-    """Sort experiments as `order` does, planned leader changes last: their cost is compared with that of a crash."""
+def in_run_order(experiments: Iterable[Experiment], seed: int | None) -> list[Experiment]:
+    """Shuffle the experiments, but put planned leader changes last: their cost is compared with that of a crash."""
     by_name = {each.name: each for each in experiments}
-    return sorted((by_name[name] for name in order(by_name, seed)), key=lambda each: "switchover" in each.faults)
+    return sorted(
+        (by_name[name] for name in shuffled_names(by_name, seed)), key=lambda each: "switchover" in each.faults
+    )
 
 
-def make(experiments: Iterable[Experiment], options: Options, platform: str = "") -> list[PlannedRound]:
+def plan_rounds(experiments: Iterable[Experiment], options: Options, platform: str = "") -> list[PlannedRound]:
     """Return the plan, in the order in which it is run: all rounds of an experiment together.
 
     The same arguments give the same plan. Each round draws from its own generator, so that leaving out an experiment
     or asking for more rounds changes nothing in the others. `platform` are the options that name it on a command line.
     """
     planned = []
-    for each in ordered(experiments, options.seed):
+    for each in in_run_order(experiments, options.seed):
         rounds = range(1, (options.rounds or each.rounds) + 1)
         wanted = rounds if options.only_round is None else [options.only_round]
-        planned += [_planned(each, number, options, platform) for number in wanted]
+        planned += [_plan_round(each, number, options, platform) for number in wanted]
     return planned
 
 
-def _planned(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
+def _plan_round(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
     name = experiment.name
     generator = random.Random(f"{options.seed}/{name}/{number}")
     command = _repeat_command(experiment, number, options, platform)
@@ -87,7 +89,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         round=number,
         folder=f"{name}/round-{number:02d}",
         seed=generator.randrange(2**31),
-        set=experiment.set_number or seeds.set_of(options.seed, name, number),
+        set=experiment.set_number or seeds.replica_set_of_round(options.seed, name, number),
         delay_ms=generator.randrange(LONGEST_DELAY_MS),
         command=command,
     )
@@ -105,14 +107,14 @@ def _repeat_command(experiment: Experiment, number: int, options: Options, platf
         weakened=options.weakened,
         load=options.load,
         variables=options.variables,
-        var_files=tuple(map(_for_user, options.var_files)),
+        var_files=tuple(map(_path_for_user, options.var_files)),
     )
     if options.storm:  # `--storm` takes no experiment's name
         again = replace(again, experiments=(), storm=options.storm)
     return f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform}".rstrip()
 
 
-def _for_user(file: str) -> str:
+def _path_for_user(file: str) -> str:
     """Return only the name of a file that came with a Job, because its path exists only in the pod."""
     return Path(file).name if Path(file).is_relative_to(MOUNTED) else file
 
@@ -133,7 +135,7 @@ def _chart_options() -> list[str]:
     return words
 
 
-def repeat(planned: PlannedRound, number: int) -> PlannedRound:
+def repeat_of(planned: PlannedRound, number: int) -> PlannedRound:
     """Return the same round once more, as round `number`: same victims, same delay, a folder of its own."""
     return replace(planned, round=number, folder=f"{planned.experiment}/round-{number:02d}", repeats=planned.round)
 

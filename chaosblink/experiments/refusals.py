@@ -18,7 +18,7 @@ from chaosblink.experiments.options import Options
 from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.staged import NEEDS_LOCAL
-from chaosblink.instances import ENDPOINT, PlatformError, Service
+from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, Service
 from chaosblink.platforms import TARGET, Target, in_cluster, selectors
 from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER
 from chaosblink.platforms.file.platform_file import Parts
@@ -48,7 +48,7 @@ class UnopenedCluster(FileTarget):
         return self._refusal(fault, self._granted)
 
 
-def on(chosen: Experiment, target: Target, options: Options | None = None) -> str:
+def why_refused(chosen: Experiment, target: Target, options: Options | None = None) -> str:
     """Return why an experiment cannot be run on a platform, or why these options leave it out."""
     if isinstance(chosen, Maintenance):  # it needs no fault
         return chosen.file_lacks
@@ -64,9 +64,9 @@ def on(chosen: Experiment, target: Target, options: Options | None = None) -> st
 def _on_file_target(chosen: Experiment, target: FileTarget) -> str:
     """Ask the file before the servers, so that a list of experiments needs no account."""
     if isinstance(chosen, SinglePointExperiment):
-        return lacking(chosen, target.parts) or chosen.refused or fault_refusal(chosen, target)
+        return what_file_lacks(chosen, target.parts) or chosen.refused or fault_refusal(chosen, target)
     return (
-        lacking(chosen, target.parts)
+        what_file_lacks(chosen, target.parts)
         or fault_refusal(chosen, target)
         or place_refusal(chosen, target)
         or next((target.why_absent(name) for name in _components(chosen) if name not in target.parts), "")
@@ -134,7 +134,7 @@ def _service_refusal(chosen: Experiment, target: Target) -> str:
         return ""
     service = target.services().get(chosen.component, Service())
     return _leader_change_refusal(
-        chosen, has_endpoint=service.has(ENDPOINT), has_hand_over=bool(service.value("hand_over"))
+        chosen, has_endpoint=service.has(MANAGED_ENDPOINT), has_hand_over=bool(service.value("hand_over"))
     )
 
 
@@ -147,9 +147,9 @@ def _leader_change_refusal(chosen: Experiment, has_endpoint: bool, has_hand_over
     return ""
 
 
-def lacking(chosen: Experiment, parts: Parts) -> str:
+def what_file_lacks(chosen: Experiment, parts: Parts) -> str:
     """Return what a platform file lacks for an experiment."""
-    if why := chosen.file_lacks or missing(chosen.component, parts):
+    if why := chosen.file_lacks or missing_entry(chosen.component, parts):
         return why
     may_hit_any_server = chosen.component == SERVERS
     if may_hit_any_server and not _has_clients(parts):
@@ -162,21 +162,21 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
 
 def _has_clients(parts: Parts) -> bool:
     """Return whether our clients have anything to use: requests to the user's application, or a product's servers."""
-    return bool(parts.paths) or any(not is_other(kind) and not missing(kind, parts) for kind in parts)
+    return bool(parts.paths) or any(not is_other(kind) and not missing_entry(kind, parts) for kind in parts)
 
 
-def missing(kind: str, parts: Parts) -> str:
+def missing_entry(kind: str, parts: Parts) -> str:
     """Return which entry a platform file lacks for one kind of server.
 
     Besides its own, a pooler needs that of its store, and a store that of the servers which elect its leader.
     """
-    if kind == SERVERS or (kind in parts and parts[kind].place == ENDPOINT):
+    if kind == SERVERS or (kind in parts and parts[kind].place == MANAGED_ENDPOINT):
         return ""
     needed = filter(None, (kind, components.store_for(kind), components.KNOWN[kind].elected_by))
     return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
 
 
-def why_not_shared(chosen: Experiment) -> str:
+def why_only_for_plugin_platform(chosen: Experiment) -> str:
     """Return why an experiment of another package cannot be run with a platform file."""
     of_engine = {name for name, point in installed("faults").items() if point.module.startswith("chaosblink.")}
     if own := sorted(chosen.faults - of_engine):
@@ -184,7 +184,7 @@ def why_not_shared(chosen: Experiment) -> str:
     return "it is written for the servers of BlinkChamber's own chart"
 
 
-def check_block(chosen: list[Experiment], parts: Parts | None) -> None:
+def check_usable_in_with_block(chosen: list[Experiment], parts: Parts | None) -> None:
     """Raise PlatformError if we cannot keep the fault for as long as a test is inside `with chaos.during(...)`."""
     if BLOCK not in os.environ:  # no such test has started this run
         return

@@ -1,8 +1,9 @@
 """Turns a run's options into its experiments, the promises that judge them, and the reasons why some cannot run.
 
 It works in two steps, so that a mistake shows before any server is touched. `choose` needs only the description, which
-is a user's platform file (`parts`) or else the platform that a plug-in installs. `on` adds what only the open platform
-(`target`) knows. A *promise* is a limit that a run checks, and a *refusal* is why an experiment cannot run.
+is a user's platform file (`parts`) or else the platform that a plug-in installs. `resolve_on_platform` adds what only
+the open platform (`target`) knows. A *promise* is a limit that a run checks, and a *refusal* is why an experiment
+cannot run.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class Resolved:
     refusals: dict[str, str] = field(default_factory=dict)
     """The reason for each experiment that cannot be run, by its name."""
     promises: list[Promise] = field(default_factory=list)
-    """Only `on` binds them, because they depend on the number of servers."""
+    """Only `resolve_on_platform` binds them, because they depend on the number of servers."""
 
     @property
     def possible(self) -> list[Experiment]:
@@ -43,55 +44,57 @@ class Resolved:
 
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
-    usable_parts = parts and file_choice.usable(parts)
-    if watched := watched_maintenance.chosen(options, usable_parts):  # the command is `chaosblink watch`
+    usable_parts = parts and file_choice.usable_entries(parts)
+    if watched := watched_maintenance.experiment_if_named(options, usable_parts):  # the command is `chaosblink watch`
         return Resolved([watched]) if parts is None else _checked_against_file([watched], parts)
     if parts is None:
-        resolved = Resolved(experiment.chosen(options, complain))
+        resolved = Resolved(experiment.choose_installed(options, complain))
     else:
-        resolved = _checked_against_file(file_choice.experiments(parts, options, complain), parts)
-    refusals.check_block(resolved.possible, parts)
+        resolved = _checked_against_file(file_choice.choose_experiments(parts, options, complain), parts)
+    refusals.check_usable_in_with_block(resolved.possible, parts)
     return resolved
 
 
-def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
+def expand_per_server(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
     """Return the experiments with a name like `each-server-kill` expanded into one for each server."""
-    return _checked_against_file(single_points.for_servers(chosen, target), target.parts)
+    return _checked_against_file(single_points.resolve_placeholders(chosen, target), target.parts)
 
 
-def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
+def resolve_on_platform(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
     """Return the chosen experiments with their refusals and promises on a platform that is open."""
-    refused = _reasons(chosen, lambda each: refusals.on(each, target, options))
+    refused = _reasons(chosen, lambda each: refusals.why_refused(each, target, options))
     if chosen and isinstance(chosen[0], watched_maintenance.Maintenance):
-        return Resolved(chosen, refused, watched_maintenance.promised(chosen[0], target))
+        return Resolved(chosen, refused, watched_maintenance.promises_for(chosen[0], target))
     # An installed platform brings its promises. Those of a file are made once, and then stored in `target.promised`.
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
     described = _checked_against_file(chosen, target.parts).possible
-    return Resolved(chosen, refused, for_platform.promised(described, Description(target.parts.content), target.copies))
+    return Resolved(
+        chosen, refused, for_platform.promises_for(described, Description(target.parts.content), target.copies)
+    )
 
 
-def offered(parts: Parts | None = None, target: FileTarget | None = None, complain: Complain = print) -> Resolved:
+def all_listed(parts: Parts | None = None, target: FileTarget | None = None, complain: Complain = print) -> Resolved:
     """Return every experiment for `--list`. A file's servers outside a cluster are its `target`."""
-    installed = experiment.every(complain)
+    installed = experiment.read_installed(complain)
     if parts is None:
         return Resolved(installed)
-    catalogue = file_choice.catalogue(parts)
+    catalogue = file_choice.generated_experiments(parts)
     platform = target or refusals.UnopenedCluster(parts)
     generated = _checked_against_file(catalogue.values(), parts).experiments
     only_for_plugin = [each for each in installed if each.name not in catalogue]
-    refused = _reasons(generated, lambda each: refusals.on(each, platform))
-    refused |= _reasons(only_for_plugin, refusals.why_not_shared)
+    refused = _reasons(generated, lambda each: refusals.why_refused(each, platform))
+    refused |= _reasons(only_for_plugin, refusals.why_only_for_plugin_platform)
     return Resolved([*generated, *only_for_plugin], refused)
 
 
-def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow_options: str = "") -> None:
+def raise_if_refused(chosen: list[Experiment], target: FileTarget, options: Options, allow_options: str = "") -> None:
     """Raise PlatformError if a file's platform refuses an experiment that is named, or every chosen one.
 
     `allow_options` complete the `chaosblink allow` command in a reason.
     """
     described = _checked_against_file(chosen, target.parts).possible
-    refused = _reasons(described, lambda each: refusals.on(each, target))
+    refused = _reasons(described, lambda each: refusals.why_refused(each, target))
     if refused and (options.needs_all or len(refused) == len(described)):
         name, why = next(iter(refused.items()))
         ends_with_allow_command = "--also" in why
@@ -100,7 +103,7 @@ def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow
         raise PlatformError(f"{name} cannot be run: {why}")
 
 
-def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
+def refusals_by_platform_kind(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
     """Return the refusals that follow from the kind of platform, such as `local`, before one is started in vain."""
     place = Target()  # a blank one, because only its kind is read
     place.kind = kind
@@ -114,13 +117,13 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
         return len(names)
     if not isinstance(target, FileTarget):
         return len(names.union(kinds.files_in(EXPERIMENTS)))
-    possible = _checked_against_file(file_choice.catalogue(target.parts).values(), target.parts).possible
+    possible = _checked_against_file(file_choice.generated_experiments(target.parts).values(), target.parts).possible
     return len(names.union(each.name for each in possible))
 
 
 def _checked_against_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
     """Note in each experiment what the file lacks, because a target gets only the file's usable entries."""
-    noted = [replace(each, file_lacks=refusals.lacking(each, parts)) for each in chosen]
+    noted = [replace(each, file_lacks=refusals.what_file_lacks(each, parts)) for each in chosen]
     return Resolved(noted, _reasons(noted, lambda each: each.file_lacks))
 
 

@@ -9,7 +9,7 @@ import random
 from collections.abc import Sequence
 from pathlib import Path
 
-from chaosblink.history import IN_SETS
+from chaosblink.history import SHARDED_STORE
 from chaosblink.judgement import kinds
 from chaosblink.system.locations import EXPERIMENTS
 
@@ -20,13 +20,13 @@ MOST_STEERED = 6
 """The most experiments that a new seed must start at set 1. Each of them rules out two thirds of the seeds."""
 
 
-def set_of(seed: int | None, experiment: str, number: int) -> int:
+def replica_set_of_round(seed: int | None, experiment: str, number: int) -> int:
     """Return the set (1 to 3) that round `number` hits. The rounds of an experiment take turns."""
     first_index = random.Random(f"{seed}/{experiment}").randrange(SETS)
     return (first_index + number - 1) % SETS + 1
 
 
-def drawn(named: Sequence[str]) -> int:
+def draw_seed(named: Sequence[str]) -> int:
     """Return a new seed with which the named experiments, or else the default ones, begin with set 1.
 
     Logins use set 1 as their cache, so even a run of one round should hit it. We search for a fitting seed instead of
@@ -34,10 +34,10 @@ def drawn(named: Sequence[str]) -> int:
     """
     tags = {name: labels.tags for name, labels in kinds.labels_in(EXPERIMENTS).items()}
     wanted = {Path(each).stem for each in named} or {name for name in tags if "default" in tags[name]}
-    # An experiment's first tag is the store that it hits, and IN_SETS is the only store with several sets.
-    steered = [name for name in tags if name in wanted and IN_SETS in tags[name][:1]]
+    # An experiment's first tag is the store that it hits, and SHARDED_STORE is the only store with several sets.
+    steered = [name for name in tags if name in wanted and SHARDED_STORE in tags[name][:1]]
     steered.sort(key=lambda name: "default" not in tags[name])  # the default ones first
     while True:
         seed = random.randrange(SEEDS)
-        if all(set_of(seed, name, 1) == 1 for name in steered[:MOST_STEERED]):
+        if all(replica_set_of_round(seed, name, 1) == 1 for name in steered[:MOST_STEERED]):
             return seed

@@ -7,7 +7,8 @@ which fault. The steps are in `chaosblink.runs.taking_away`.
 Their component is `servers`, the whole platform. So every store is measured, and all must be redundant afterwards.
 
 `parts` are the platform file's entries, by kind of server. Its *other* servers are those of no product that we know.
-The names `each-server-SUFFIX` and `server-NAME-SUFFIX` are placeholders until `for_servers` has looked up the servers.
+The names `each-server-SUFFIX` and `server-NAME-SUFFIX` are placeholders until `resolve_placeholders` has looked up the
+servers.
 """
 
 from __future__ import annotations
@@ -34,9 +35,9 @@ from chaosblink.recording import traits as recording_traits
 from chaosblink.system import scalars
 from chaosblink.system.schemas import did_you_mean
 
-TAKEN_AWAY, MAY_STOP = "taken-away", "may-stop-service"
+TAKEN_AWAY_TAG, MAY_STOP_TAG = "taken-away", "may-stop-service"
 """All these experiments have the first tag. The second marks an accepted single point of failure."""
-AWAY_S = 30
+MIN_AWAY_S = 30
 """The minimum seconds for which a server stays away. A typical lease expires in this time, which shows its loss."""
 DESCRIPTION = (
     "The fault lasts long enough for a delayed effect to show. It ends when every client is served without the victim, "
@@ -68,47 +69,48 @@ def _faults_by_suffix(together: bool = False) -> dict[str, str]:
 
 
 def experiments(parts: Parts) -> dict[str, Experiment]:
-    """Return the experiments that follow from the file. `for_servers` later expands `each-server-*`."""
-    return {} if parts.managed else {each.name: each for each in _of_file(parts)}
+    """Return the experiments that follow from the file. `resolve_placeholders` later expands `each-server-*`."""
+    return {} if parts.managed else {each.name: each for each in _generate(parts)}
 
 
-def _of_file(parts: Parts) -> Iterator[Experiment]:
+def _generate(parts: Parts) -> Iterator[Experiment]:
     for kind in filter(is_other, parts):
         name = kind.removeprefix(PREFIX)
         for suffix in _faults_by_suffix():
-            yield _experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
+            yield _make_experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
     place = "node" if parts.in_cluster else "machine"
     stores_with_a_leader = [components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading]
     for suffix in _faults_by_suffix(together=True):
         for group in parts.content.get(GROUPS, {}):
-            yield _experiment(parts, group, suffix, f"the group {group}", group=group)
+            yield _make_experiment(parts, group, suffix, f"the group {group}", group=group)
         for store in stores_with_a_leader:
             subject = f"{store.name}-{store.leading}-{place}"
             in_words = f"everything on the {place} of the {store.title} {store.leading}"
             leader = f"{store.name}/{store.leading}"
-            leaders_machine = _experiment(parts, subject, suffix, in_words, victim=leader, whole_machine=True)
+            leaders_machine = _make_experiment(parts, subject, suffix, in_words, victim=leader, whole_machine=True)
             yield replace(leaders_machine, only_if_named=True)
-        each_server = _experiment(parts, EACH, suffix, "each server in turn")
+        each_server = _make_experiment(parts, EACH, suffix, "each server in turn")
         yield replace(each_server, only_if_named=True, rounds=1)
 
 
-def of_one_server(name: str, parts: Parts) -> Experiment | None:
+def one_server_placeholder(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
     subject, suffix = split_name(name)
     if not subject.startswith(f"{ONE}-") or suffix not in _faults_by_suffix(together=True) or parts.managed:
         return None
-    return _experiment(parts, subject, suffix, subject.removeprefix(f"{ONE}-"))
+    return _make_experiment(parts, subject, suffix, subject.removeprefix(f"{ONE}-"))
 
 
-def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
+def resolve_placeholders(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
     """Return the experiments with each placeholder expanded, and with their victims looked up on the platform."""
-    filled = {one.name: one for each in chosen for one in _expanded(each, target)}
+    filled = {one.name: one for each in chosen for one in _expand_placeholder(each, target)}
     return [
-        _with_victims(each, target) if isinstance(each, SinglePointExperiment) else each for each in filled.values()
+        _checked_against_victims(each, target) if isinstance(each, SinglePointExperiment) else each
+        for each in filled.values()
     ]
 
 
-def numbered(ordered: list[Experiment]) -> list[Experiment]:
+def with_turn_labels(ordered: list[Experiment]) -> list[Experiment]:
     """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
     single = [each for each in ordered if isinstance(each, SinglePointExperiment) and each.name.startswith(f"{ONE}-")]
     turns = {each.name: replace(each, turn=f"server {n} of {len(single)}") for n, each in enumerate(single, 1)}
@@ -121,16 +123,18 @@ def split_name(name: str) -> tuple[str, str]:
     return name.removesuffix(f"-{suffix}"), suffix
 
 
-def _expanded(chosen: Experiment, target: FileTarget) -> list[Experiment]:
+def _expand_placeholder(chosen: Experiment, target: FileTarget) -> list[Experiment]:
     """Return the experiments for a placeholder: one for each server, or for the one that it names."""
-    is_placeholder = isinstance(chosen, SinglePointExperiment) and not {"victim", "group"} & _arguments(chosen).keys()
+    is_placeholder = (
+        isinstance(chosen, SinglePointExperiment) and not {"victim", "group"} & _take_away_arguments(chosen).keys()
+    )
     if not is_placeholder:
         return [chosen]
     subject, suffix = split_name(chosen.name)
     by_name: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
         victim = server_groups.selector_of([each for each in target.instances() if each.name == name])
-        made = _experiment(target.parts, f"{ONE}-{name}", suffix, name, victim=victim)
+        made = _make_experiment(target.parts, f"{ONE}-{name}", suffix, name, victim=victim)
         by_name[made.name] = replace(made, rounds=1)
     if subject == EACH:
         return list(by_name.values())
@@ -140,16 +144,16 @@ def _expanded(chosen: Experiment, target: FileTarget) -> list[Experiment]:
     return [by_name[chosen.name]]
 
 
-def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
+def _checked_against_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
     """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
-    arguments = _arguments(chosen)
+    arguments = _take_away_arguments(chosen)
     accepted = {*target.settings.get(ACCEPTED, ())}
-    victims = _candidates(arguments, target)
+    victims = _possible_victims(arguments, target)
     if "group" in arguments:
         may_stop = arguments["group"] in accepted
     else:
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
-    tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
+    tags = (*chosen.tags, MAY_STOP_TAG) if may_stop else chosen.tags
     basic_faults = recording_traits.of(arguments["fault"]).builds_on  # what each server must allow, such as `kill`
     reasons = []
     if isinstance(target, HostsTarget):
@@ -160,7 +164,7 @@ def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experime
     return replace(chosen, tags=tags, content=content, refused=why, patience_s=patience_s)
 
 
-def _candidates(arguments: dict[str, Any], target: FileTarget) -> list[Instance]:
+def _possible_victims(arguments: dict[str, Any], target: FileTarget) -> list[Instance]:
     """Return the servers that the fault may hit; none if that depends on the current leader."""
     if "group" in arguments:
         return server_groups.members(target, arguments["group"])
@@ -170,12 +174,12 @@ def _candidates(arguments: dict[str, Any], target: FileTarget) -> list[Instance]
     return target.instances(kind) if role == "any" else selectors.resolve(target, arguments["victim"])
 
 
-def _arguments(chosen: Experiment) -> dict[str, Any]:
+def _take_away_arguments(chosen: Experiment) -> dict[str, Any]:
     """Return the arguments of the first step, which takes the servers away."""
     return dict(chosen.content["method"][0]["provider"]["arguments"])
 
 
-def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victims: Any) -> Experiment:
+def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victims: Any) -> Experiment:
     """Make one experiment. `victims` are the arguments of `take_away`, and `in_words` names them in the title."""
     name = f"{subject.replace('.', '-')}-{suffix}"  # with a dot, it would be taken for a file
     fault = _faults_by_suffix()[suffix]
@@ -186,9 +190,9 @@ def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victim
     content: dict[str, Any] = {
         "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],  # a name keeps its case
         "description": DESCRIPTION,
-        "tags": [SERVERS, TAKEN_AWAY, "every-store", methods.HELD],
+        "tags": [SERVERS, TAKEN_AWAY_TAG, "every-store", methods.HELD_TAG],
         "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **bounds}],
-        "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
+        "controls": [{"name": "chaosblink", "provider": methods.OUR_CONTROL}],
         "method": [
             _step("action", f"take away {in_words}", "take_away", fault=fault, ttl=times.ttl, **victims),
             _step("probe", "a delayed effect has time to show", "stays_away", seconds=times.away),
@@ -196,13 +200,13 @@ def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victim
             _step("probe", "the victims are still away", "still_away", planned_s=times.away),
         ],
     }
-    content = methods.completed(content, Description(parts.content))
+    content = methods.with_all_steps(content, Description(parts.content))
     # That has added the steady state and a last wait, whose names would speak of a component called `servers`.
     steady = content["steady-state-hypothesis"]
     steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
     content["method"][-1]["name"] = "every server is in service again"
     extension(content).update(event=event, round_takes_s=times.away + 2 * times.back_within + times.redundant_within)
-    parsed = experiment.parsed(Path(name), content)
+    parsed = experiment.from_content(Path(name), content)
     return replace(
         SinglePointExperiment(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
         only_if_named=traits.on_request,
@@ -230,7 +234,7 @@ def _times(parts: Parts, name: str) -> _Times:
     of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
     back_within = max(*(each.back_within for each in settings), *of_paths, 0)
     # `chaosblink describe` suggests twice a failure detector's timeout as `back_within`, so half of it is that timeout.
-    away = settings[0].hold_for or max(AWAY_S, back_within // 2)
+    away = settings[0].hold_for or max(MIN_AWAY_S, back_within // 2)
     longest_fault_s = max(away, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
     ttl = settings[0].ttl or min(longest_fault_s, methods.LONGEST_TTL_S)
     redundant_within = max(each.redundant_within for each in settings)

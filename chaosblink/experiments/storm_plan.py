@@ -23,12 +23,12 @@ WAVE_S = 30
 """Seconds from one wave to the next, unless the platform needs longer to recover."""
 HELD_S = (6, 14)
 """Shortest and longest time for which a wave's faults last: some end during a failover, others after it."""
-LONGEST_S = 1800
+LONGEST_STORM_S = 1800
 """Seconds of the longest storm."""
 
 
 @dataclass(frozen=True, slots=True)
-class Drawn:
+class DrawnFault:
     """A fault with its selector and arguments."""
 
     fault: str
@@ -45,7 +45,7 @@ class Wave:
     """Faults that are active together; `seed` chooses among servers with the same role."""
 
     number: int
-    faults: list[Drawn]
+    faults: list[DrawnFault]
     held_s: int
     seed: int
 
@@ -99,7 +99,7 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
     return [patient for path in one_path_each.values() for patient in workload.patient_paths(spec, [path])]
 
 
-def left_out(target: Target) -> dict[str, str]:
+def refused_faults(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
     alone = "on your servers, it runs only as an experiment of its own"
     reasons = {name: alone if target.kind in card.not_on else faults.refusal(name, target) for name, card in _cards()}
@@ -114,7 +114,7 @@ class _Candidate(NamedTuple):
     stores: list[str]
 
 
-def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
+def draw_waves(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
     """Return the waves of a storm; a longer storm with the same seed begins with the same waves.
 
     Faults are dealt like cards, so that every kind occurs before any is repeated. Without `victims`, every installed
@@ -125,27 +125,27 @@ def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | No
     cards = [_Candidate(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
     cards = [card for card in cards if card.fault not in without and card.stores]
     deck = generator.sample(cards, len(cards))
-    wave_count = whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S
+    wave_count = whole_number("storm: seconds", seconds, WAVE_S, LONGEST_STORM_S) // WAVE_S
     faults_per_wave = min(2, len(victims))
     waves = []
     for number in range(1, wave_count + 1):
         deck += generator.sample(cards, len(cards))  # another shuffled pack at the bottom, so that it never runs out
-        by_store: dict[str, Drawn] = {}
+        by_store: dict[str, DrawnFault] = {}
         for _ in range(faults_per_wave):
             card = next(each for each in deck if set(each.stores) - set(by_store))  # the first that suits a free store
             deck.remove(card)
             store = generator.choice([store for store in card.stores if store not in by_store])
-            by_store[store] = Drawn(card.fault, generator.choice(victims[store]), card.arguments)
+            by_store[store] = DrawnFault(card.fault, generator.choice(victims[store]), card.arguments)
         held_s = generator.randint(*HELD_S)
         waves.append(Wave(number, list(by_store.values()), held_s, seed=generator.randrange(2**31)))
     return waves
 
 
-def described(target: Target, seed: int, seconds: int, command: str) -> str:
+def plan_text(target: Target, seed: int, seconds: int, command: str) -> str:
     """Return the plan for the terminal, with the command that replays it."""
-    without = left_out(target)
+    without = refused_faults(target)
     lines = [
-        *draw(seed, seconds, without, victims_of(target)),
+        *draw_waves(seed, seconds, without, victims_of(target)),
         *(f"{name} is not run: {why}" for name, why in without.items()),
     ]
     return "\n".join([*map(str, lines), f"replay it with: {command}"])

@@ -1,7 +1,8 @@
 """Decides where a value in an experiment's file is text, although YAML would read a switch or a number.
 
 A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with `Written`
-values, which are strings that also keep what YAML makes of them (`meaning`). `settled` chooses one of the two for each.
+values, which are strings that also keep what YAML makes of them (`meaning`). `with_final_types` chooses one of the two
+for each.
 """
 
 from __future__ import annotations
@@ -14,16 +15,29 @@ from chaosblink.injection import arguments
 from chaosblink.system import scalars
 from chaosblink.system.scalars import Written
 
-TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "pattern", "path", "url", "headers", "key")
+TEXT_KEYS = (
+    "title",
+    "description",
+    "name",
+    "ref",
+    "tags",
+    "secrets",
+    "pauses",
+    "pattern",
+    "path",
+    "url",
+    "headers",
+    "key",
+)
 """Keys of an experiment whose values are taken as written."""
-OPTIONAL = ("arguments", "controls", "headers", "pauses", "secrets")
+OPTIONAL_KEYS = ("arguments", "controls", "headers", "pauses", "secrets")
 """Keys of a step that count as absent if there is nothing below them."""
 _ONLY_A_REFERENCE = re.compile(r"\$\{\w+\}")
 _REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\{(\w+)\}")
 """Matches `${name}`, with the name as group 1. It also matches `$$`, so that an escaped `$${name}` stays as it is."""
 
 
-def settled(content: dict[str, Any]) -> dict[str, Any]:
+def with_final_types(content: dict[str, Any]) -> dict[str, Any]:
     """Return an experiment without `Written` values: each is text where text is wanted, else what YAML makes of it.
 
     Commands, URLs, headers, secrets and this product's functions get the text, also through `${name}`.
@@ -61,11 +75,11 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
     if isinstance(node, dict):
         # Commands and our own functions convert their arguments themselves.
         takes_text = node.get("type") == "process" or str(node.get("module")).startswith(arguments.OURS)
-        text_keys = (*TEXTS, "arguments") if takes_text else TEXTS
+        text_keys = (*TEXT_KEYS, "arguments") if takes_text else TEXT_KEYS
         return {
             str(key): _converted(inner, texts, as_text=key in text_keys, is_data=key == "arguments")
             for key, inner in node.items()
-            if key not in OPTIONAL or scalars.meant(inner) is not None
+            if key not in OPTIONAL_KEYS or scalars.meant(inner) is not None
         }
     if isinstance(node, Written):
         if as_text:

@@ -26,9 +26,9 @@ from chaosblink.system.environment import CALLERS
 from chaosblink.system.scalars import Written
 from chaosblink.system.text_files import FileError
 
-TYPO = 0.65
+_TYPO_SIMILARITY = 0.65
 """The minimum similarity (difflib's ratio, 0 to 1) of a misspelt name: one wrong letter of three."""
-STRUCTURED = (".yaml", ".yml", ".json")
+STRUCTURED_SUFFIXES = (".yaml", ".yml", ".json")
 """Endings of the files that hold `configuration` and `secrets`; any other is a .env file."""
 _TYPOGRAPHIC_QUOTES = (
     "\N{LEFT DOUBLE QUOTATION MARK}",
@@ -39,7 +39,7 @@ REFERENCE = r"\$\{?(\w+)"
 """Matches `$name` and `${name}`."""
 
 
-def of_pair(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
+def parse_var_option(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
     """Return the setting of `--var NAME=VALUE` or `--var NAME:TYPE=VALUE`; FileError if it is malformed."""
     left, equals, text = pair.partition("=")
     name, _, type_name = left.strip().partition(":")
@@ -74,8 +74,8 @@ def check_used(
         _check_spelling(source, name, reads)
 
     for file in map(Path, var_files):
-        if file.suffix.lower() in STRUCTURED:
-            blocks = of_file(file, {})
+        if file.suffix.lower() in STRUCTURED_SUFFIXES:
+            blocks = read_var_file(file, {})
             name_by_source |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
             unread = [group for group in blocks.get("secrets", {}) if str(group) not in reads.words]
         else:
@@ -99,13 +99,13 @@ def _check_spelling(source: str, name: str, reads: _UsedNames) -> None:
     """Raise FileError for a name that no experiment has, but that resembles one which is used."""
     if name in reads.used or name in reads.keys:
         return
-    if similar := get_close_matches(name.lower(), reads.used, n=1, cutoff=TYPO):
+    if similar := get_close_matches(name.lower(), reads.used, n=1, cutoff=_TYPO_SIMILARITY):
         raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {similar[0]}?")
 
 
 def _content(file: Path, description: methods.Description | None) -> dict[str, Any]:
     content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
-    return methods.completed(content, description)
+    return methods.with_all_steps(content, description)
 
 
 @dataclass(slots=True)
@@ -174,21 +174,21 @@ def _typed_like(usual: Any, text: str, source: str) -> Any:
     return text
 
 
-def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
+def read_var_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
     """Return the blocks of a YAML or JSON file. The lines of any other file count as the caller's environment.
 
     Such a line also sets the value of that name in the `configuration`, unless the experiment reads it elsewhere.
     """
-    if file.suffix.lower() in STRUCTURED:
+    if file.suffix.lower() in STRUCTURED_SUFFIXES:
         blocks = _read_blocks(file)
-        return {**blocks, "configuration": _settings(blocks.get("configuration", {}), configuration, file)}
+        return {**blocks, "configuration": _typed_settings(blocks.get("configuration", {}), configuration, file)}
     replacing = {}
     for name, text in _env_lines(file):
         CALLERS[name] = text
         is_plain_setting = name in configuration and not isinstance(configuration[name], dict | list)
         if is_plain_setting:
             replacing[name] = text
-    return {"configuration": _settings(replacing, configuration, file)}
+    return {"configuration": _typed_settings(replacing, configuration, file)}
 
 
 def _read_blocks(file: Path) -> dict[str, Any]:
@@ -204,9 +204,9 @@ def _read_blocks(file: Path) -> dict[str, Any]:
     raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
 
 
-def portable(file: Path) -> bytes:
+def var_file_for_pod(file: Path) -> bytes:
     """Return a `--var-file` for a pod. A .env file's `${NAME}` is expanded here, where the caller's variables are."""
-    if file.suffix.lower() in STRUCTURED:
+    if file.suffix.lower() in STRUCTURED_SUFFIXES:
         return text_files.read_text(file).encode()
     lines = []
     for name, value in _env_lines(file):
@@ -215,7 +215,7 @@ def portable(file: Path) -> bytes:
     return "".join(lines).encode()
 
 
-def _settings(values: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
+def _typed_settings(values: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
     """Return a file's values, each plain text with the type of the setting that it replaces."""
     return {
         name: _typed_like(configuration.get(name), value, f"{file}: {name}") if type(value) is str else value

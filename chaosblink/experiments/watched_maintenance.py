@@ -53,7 +53,7 @@ class Maintenance(Experiment):
         return False
 
 
-def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
+def experiment_if_named(options: Options, parts: Parts | None) -> Maintenance | None:
     """Return the experiment if the options name it; PlatformError if they ask for more than its one round."""
     if NAME not in options.experiments:
         return None
@@ -62,7 +62,7 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
     if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
         raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
     description = _description_of(parts)
-    parsed = experiment.parsed(Path(NAME), _content(description))
+    parsed = experiment.from_content(Path(NAME), _content(description))
     return replace(
         Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
         called=NAME,
@@ -72,13 +72,13 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
     )
 
 
-def promised(watched: Maintenance, target: Target) -> list[Promise]:
+def promises_for(watched: Maintenance, target: Target) -> list[Promise]:
     """Return the promises that judge the maintenance on a platform that is open."""
     parts = target.parts if isinstance(target, FileTarget) else None
     copies = target.copies if isinstance(target, FileTarget) else {}
     description = _description_of(parts)
     spec = workload.clients(target, NAME, target.state, [])  # the settings of our clients
-    own = [_not_run_if_managed(each, description) for each in _own_promises(spec, description, copies)]
+    own = [_not_run_if_managed(each, description) for each in _maintenance_promises(spec, description, copies)]
     return own + _usual_promises(watched, description, copies)
 
 
@@ -102,7 +102,7 @@ def _longest_bounds(description: Description) -> Settings:
 def _content(description: Description) -> dict[str, Any]:
     """Return the experiment as the Chaos Toolkit reads it."""
     bounds = _longest_bounds(description)
-    arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.LATE_S}
+    arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.REDUNDANCY_GRACE_S}
     provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
     own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
     return {
@@ -111,12 +111,12 @@ def _content(description: Description) -> dict[str, Any]:
         "tags": [SERVERS, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
         "extensions": [{"name": "chaosblink", **own}],
         "runtime": {"hypothesis": {"strategy": "before-method-only"}},
-        "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
+        "controls": [{"name": "chaosblink", "provider": methods.OUR_CONTROL}],
         "method": [{"type": "action", "name": "watch the maintenance", "provider": provider}],
     }
 
 
-def _own_promises(spec: Spec, description: Description, copies: dict[str, int]) -> list[Promise]:
+def _maintenance_promises(spec: Spec, description: Description, copies: dict[str, int]) -> list[Promise]:
     """Return the promises that only a maintenance has."""
     promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
     paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
@@ -189,16 +189,16 @@ def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **ar
 def _not_run_if_managed(promise: Promise, description: Description) -> Promise:
     """Report a promise as not run if it needs every server, because a managed service shows only its leader."""
     if description.managed and checker(promise.checker).needs_servers:
-        return replace(promise, checker="not_run", arguments={"why": for_platform.ONLY_LEADER})
+        return replace(promise, checker="not_run", arguments={"why": for_platform.WHY_UNCHECKED_IF_MANAGED})
     return promise
 
 
 def _usual_promises(watched: Maintenance, description: Description, copies: dict[str, int]) -> list[Promise]:
     """Return the promises of every round, and those about the user's application, including its `may_lose`."""
     applications = {*description.paths, "locustfile"}
-    every = for_platform.promised([watched], description, copies)
+    every = for_platform.promises_for([watched], description, copies)
     usual = [each for each in every if each.checker in _OF_EVERY_ROUND or each.component in applications]
     # The promises about `may_lose` are not made for an experiment with our second tag, so ask again without it.
-    of_one_fault = for_platform.promised([replace(watched, tags=(SERVERS,))], description, copies)
+    of_one_fault = for_platform.promises_for([replace(watched, tags=(SERVERS,))], description, copies)
     usual += [each for each in of_one_fault if each.checker == "bounded_loss" and each.component in applications]
     return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in usual]

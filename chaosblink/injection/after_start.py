@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.faults.effect import Victim
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.injection.journal import ROUND, TO_USER, Entry, mark
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms import Target
@@ -39,7 +39,7 @@ from chaosblink.platforms.hosts.target import HostsTarget, server_of
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
 from chaosblink.system.redaction import LEFT_OUT, SHORTEST
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.waiting import Timeout, repeating_in_background, until
 
 WITHIN_S = 45.0
 """Seconds for which the command is repeated until it succeeds, because the server may not listen yet."""
@@ -83,7 +83,7 @@ def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
 
     def help_one(instance: Instance) -> None:
         if text := _run_in_pod(target, instance):
-            write_lines(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
+            append_records(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
 
     def help_new_containers() -> None:
         for instance in _instances_of(target, components):
@@ -92,7 +92,7 @@ def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
                 seen_lives.add(life)
                 threading.Thread(target=help_one, args=[instance], daemon=True).start()
 
-    with repeated(help_new_containers, 0.5, PlatformError):  # twice a second, in spite of API errors
+    with repeating_in_background(help_new_containers, 0.5, PlatformError):  # twice a second, in spite of API errors
         yield
 
 

@@ -17,7 +17,7 @@ from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.switchover import LeaderChange
 from chaosblink.injection.journal import TO_USER, mark
-from chaosblink.instances import ENDPOINT, Instance
+from chaosblink.instances import MANAGED_ENDPOINT, Instance
 from chaosblink.platforms.file.place_keys import FAILOVER, FAILOVER_WITHIN
 from chaosblink.platforms.hosts.endpoint import only_leader
 from chaosblink.platforms.hosts.shell import last_words
@@ -58,14 +58,14 @@ class Failover(LeaderChange):
         if has_command:
             _run_command(shlex.split(entry[FAILOVER]), entry["directory"], watch, within_s)
         else:
-            request = f"start the failover of {entry[ENDPOINT]} now, within {within_s} s"
+            request = f"start the failover of {entry[MANAGED_ENDPOINT]} now, within {within_s} s"
             mark("mark", {"text": request, TO_USER: True})  # the run prints this at once
             with suppress(Timeout):  # `evidence` decides what a timeout means
                 until(watch.sees_successor, within_s, "another server leads", every=POLL_S)
         allowed_outage_s = scalars.whole_duration(self._target.parts[component].back_within)
         evidence = watch.evidence(within_s, allowed_outage_s)
         proof = {
-            ENDPOINT: entry[ENDPOINT],
+            MANAGED_ENDPOINT: entry[MANAGED_ENDPOINT],
             "signalled": watch.began,
             "last_answer": watch.last_answer,
             "victims": [{"instance": victim.instance, **evidence}],

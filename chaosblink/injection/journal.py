@@ -22,7 +22,7 @@ from typing import Any, Literal, Protocol
 import filelock
 
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.platforms.interface import Platform
 from chaosblink.recording.files import TIMELINE
 from chaosblink.system import processes, text_files
@@ -46,7 +46,7 @@ def mark(kind: str, data: dict[str, Any], at: int | None = None) -> None:
     """Append one event of `kind` (see chaosblink.history.Event); `at` is `time.monotonic_ns()`, now by default."""
     folder = os.environ.get(ROUND)
     if folder:
-        write_lines(Path(folder) / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
+        append_records(Path(folder) / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
 
 
 Status = Literal["planned", "injected", "reverted", "failed"]

@@ -16,7 +16,7 @@ from typing import Protocol, runtime_checkable
 
 from chaosblink import components, faults
 from chaosblink.faults.effect import Effect, FaultError
-from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
+from chaosblink.history import STAGE_DETECTED, STAGE_ELAPSED, STAGE_EVENT, STAGE_PROMOTING
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.injection.stages import Sighting, electors_of, peers_of, promoted
@@ -40,7 +40,7 @@ class Staging:
 
     victim: str
     fault: str = "pause"
-    stage: str = PROMOTING
+    stage: str = STAGE_PROMOTING
     then: str = REVERT
     whom: str = CANDIDATE
     delay_s: float = 0.0
@@ -58,7 +58,7 @@ class Staging:
         stageable = named if all(map(_can_be_staged, named)) else [*filter(_can_be_staged, faults.names())]
         choices = {
             "fault": [*stageable],
-            "stage": [*(server_class.stages or [PROMOTING]), ELAPSED],
+            "stage": [*(server_class.stages or [STAGE_PROMOTING]), STAGE_ELAPSED],
             "then": [REVERT, *stageable],
             "whom": [CANDIDATE, FOLLOWER],
         }
@@ -69,14 +69,14 @@ class Staging:
             return f"delay takes 0 to {WITHIN_S:g} seconds, not {self.delay_s:g}"
         if self.then == REVERT:
             return _why_cannot_end(self.fault)
-        if self.whom == CANDIDATE and self.stage in (DETECTED, ELAPSED):
+        if self.whom == CANDIDATE and self.stage in (STAGE_DETECTED, STAGE_ELAPSED):
             return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
         return ""
 
     def refused_by(self, target: Target) -> str:
         """Return why this cannot work on a platform; empty if it can."""
         # Without the servers' logs, only a change of role and the passing of time can be seen.
-        visible = self.stage in (PROMOTING, ELAPSED) or isinstance(faults.driver_of(target), ReadsLogs)
+        visible = self.stage in (STAGE_PROMOTING, STAGE_ELAPSED) or isinstance(faults.driver_of(target), ReadsLogs)
         return "" if visible else NEEDS_LOCAL
 
 
@@ -115,8 +115,8 @@ def _stage_by_roles(target: Target, staging: Staging, old: Instance, ttl: float)
     lasting_arguments = traits.of(staging.fault).lasting  # the leader stays down, or there might be no failover
     stage_arguments = traits.at_a_stage(staging.fault)
     first = inject(target, staging.fault, staging.victim, ttl, seed=None, **stage_arguments, **lasting_arguments)
-    if staging.stage == ELAPSED:
-        sighting = Sighting(ELAPSED, old, line="the fault", at=first.t0)
+    if staging.stage == STAGE_ELAPSED:
+        sighting = Sighting(STAGE_ELAPSED, old, line="the fault", at=first.t0)
     else:
         sighting = promoted(target, old, within=ttl)
     due = wait_until_due(sighting, staging)
@@ -150,7 +150,7 @@ def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: 
         "victims": [hit.name],
         "reaction_ms": round((done - due) / 1e6, 1),
     }
-    journal.mark(STAGE, event, at=due)
+    journal.mark(STAGE_EVENT, event, at=due)
 
 
 def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
@@ -159,12 +159,12 @@ def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sigh
     It is the candidate if `whom` asks for that, and otherwise another follower. If the leader has only one follower,
     an elector is hit instead: the one that detected the failure, if that is known.
     """
-    candidate = seen[PROMOTING].instance if PROMOTING in seen else None
+    candidate = seen[STAGE_PROMOTING].instance if STAGE_PROMOTING in seen else None
     if candidate and whom == CANDIDATE:
         return candidate
     peers = peers_of(target, old)
-    if len(peers) == 1 and DETECTED in seen:
-        return seen[DETECTED].instance
+    if len(peers) == 1 and STAGE_DETECTED in seen:
+        return seen[STAGE_DETECTED].instance
     if len(peers) > 1:
         others = [each for each in peers if not candidate or each.name != candidate.name]
     else:

@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from chaosblink import components
 from chaosblink.faults.effect import FaultError
 from chaosblink.faults.switchover import way_to_hand_over
-from chaosblink.history import PROMOTING
+from chaosblink.history import STAGE_PROMOTING
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
-from chaosblink.waiting import require, until
+from chaosblink.waiting import until, wait_or_fail
 
 LED_S = 30.0
 """Seconds to wait for a new leader. That is longer than any failure detector needs, in case the old one dies."""
@@ -55,11 +55,11 @@ def promoted(target: Target, old: Instance, within: float) -> Sighting:
     def leader() -> Sighting | None:
         for each in peers_of(target, old):
             if component.role(each) == component.leading:
-                return Sighting(PROMOTING, each, f"it answers as {component.leading}", time.monotonic_ns())
+                return Sighting(STAGE_PROMOTING, each, f"it answers as {component.leading}", time.monotonic_ns())
         return None
 
-    missed = f"the failover did not reach the stage {PROMOTING}"
-    sighting = require(leader, within, f"{missed}: another server leads", every=0.05)
+    missed = f"the failover did not reach the stage {STAGE_PROMOTING}"
+    sighting = wait_or_fail(leader, within, f"{missed}: another server leads", every=0.05)
     assert sighting
     return sighting
 

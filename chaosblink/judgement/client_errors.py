@@ -3,8 +3,8 @@
 These refusals are client errors, such as HTTP 401 and 429. They say that the test is set up wrongly, and nothing about
 the platform. REMEDIES has the advice for each reason that our clients record.
 
-A path is one client's route. Those that begin with OWN_PATH lead to the user's application. t0 is the moment at which
-the round's fault took effect.
+A path is one client's route. Those that begin with USER_PATH_PREFIX lead to the user's application. t0 is the moment at
+which the round's fault took effect.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from chaosblink.history import OWN_LOAD, OWN_PATH, Operation
+from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, Operation
 from chaosblink.judgement.checkers.failures import commonest_errors
 from chaosblink.judgement.checkers.finding import Finding, unknown
 from chaosblink.judgement.checkers.outage import outage_of
@@ -36,7 +36,11 @@ def refusal(recorded: Round, finding: Finding, check: Callable[[Round], Finding]
     if finding.verdict not in ("fail", "unknown") or recorded.t0 is None:
         return None
     try:
-        clients = [each for path, each in recorded.clients.items() if path.startswith(OWN_PATH) and path != OWN_LOAD]
+        clients = [
+            each
+            for path, each in recorded.clients.items()
+            if path.startswith(USER_PATH_PREFIX) and path != USER_LOCUSTFILE_PATH
+        ]
     except (AttributeError, KeyError, TypeError, ValueError):  # the finding already names the unexpected format
         return None
     refused: list[Operation] = []

@@ -25,8 +25,8 @@ from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import mailbox
-from chaosblink.maintenance.output import Lines, Transcript
-from chaosblink.maintenance.pseudo_terminal import Terminal
+from chaosblink.maintenance.output import LineFilter, Transcript
+from chaosblink.maintenance.pseudo_terminal import PseudoTerminal
 from chaosblink.system import environment
 from chaosblink.system.holder import HOLDER
 from chaosblink.waiting import until
@@ -47,7 +47,7 @@ class _Tap(NamedTuple):
     """We read a copy of that output from this."""
 
 
-def check(words: Sequence[str]) -> None:
+def check_can_start(words: Sequence[str]) -> None:
     """Raise PlatformError for a command that cannot start, before any server is touched."""
     if not words:
         raise PlatformError("name the command to watch, as in: chaosblink watch --platform FILE -- ./upgrade.sh")
@@ -57,7 +57,7 @@ def check(words: Sequence[str]) -> None:
         raise PlatformError(f"{words[0]!r} is not an executable program: check its path and its mode")
 
 
-def shown(words: Sequence[str]) -> list[str]:
+def without_secret_arguments(words: Sequence[str]) -> list[str]:
     """Return the program and the files that it is given. Any other argument may be a secret."""
     kept = [words[0]]
     for word in words[1:]:
@@ -68,7 +68,7 @@ def shown(words: Sequence[str]) -> list[str]:
     return [word.encode(errors="replace").decode() for word in kept]  # a file's name may not be valid UTF-8
 
 
-class Command:
+class MaintenanceCommand:
     """The user's command beside a run. `failure` is None until it has ended, and then empty if it succeeded."""
 
     def __init__(self, words: Sequence[str], folder: Path) -> None:
@@ -112,7 +112,9 @@ class Command:
             ready = self._folder / mailbox.READY
             until(lambda: self._run_is_over.is_set() or ready.exists(), inf, "the round is ready", every=0.05)
             if not self._run_is_over.is_set():
-                mailbox.send(self._folder, begins=shlex.join(shown(self._words)), wall=time.time_ns())
+                mailbox.send(
+                    self._folder, begins=shlex.join(without_secret_arguments(self._words)), wall=time.time_ns()
+                )
                 self.failure, ended_ns = self._run()
                 mailbox.send(self._folder, ends=self.failure, at=ended_ns)
         finally:
@@ -131,11 +133,11 @@ class Command:
             ended_ns = 0
             try:
                 with suppress(OSError):  # our disk may be full
-                    ended_ns = self._follow(process, {tap.copy: Lines() for tap in taps})
+                    ended_ns = self._follow(process, {tap.copy: LineFilter() for tap in taps})
             finally:
                 copies.close()  # or `tee` would block
                 code = process.wait()
-        return _failure(code), ended_ns or time.monotonic_ns()
+        return _failure_text(code), ended_ns or time.monotonic_ns()
 
     def _start(
         self, variables: dict[str, str], until_ended: ExitStack, copies: ExitStack
@@ -148,8 +150,10 @@ class Command:
             # If both our streams go to the same place, one pipe for both keeps the lines in order.
             streams = [_STDOUT] if os.path.sameopenfile(_STDOUT, _STDERR) else [_STDOUT, _STDERR]
             on_terminal = next(filter(os.isatty, streams), None)
-            terminal = until_ended.enter_context(closing(Terminal(on_terminal))) if on_terminal else None
-            taps = [_tap(each, terminal if each == on_terminal else None, until_started, copies) for each in streams]
+            terminal = until_ended.enter_context(closing(PseudoTerminal(on_terminal))) if on_terminal else None
+            taps = [
+                _start_tee(each, terminal if each == on_terminal else None, until_started, copies) for each in streams
+            ]
             out = taps[0].for_command
             err = taps[-1].for_command
             if terminal:
@@ -159,7 +163,7 @@ class Command:
                 process = subprocess.Popen(self._words, env=variables, stdout=out, stderr=err)
         return process, taps
 
-    def _follow(self, process: subprocess.Popen[bytes], copies: dict[int, Lines]) -> int:
+    def _follow(self, process: subprocess.Popen[bytes], copies: dict[int, LineFilter]) -> int:
         """Send the command's lines to the round, and return when it ended (ns). `copies` are by their descriptors."""
         transcript = Transcript(self._folder)
         ended_ns = 0
@@ -177,13 +181,13 @@ class Command:
         return ended_ns
 
 
-def _failure(code: int) -> str:
+def _failure_text(code: int) -> str:
     if code < 0:
         return f"was ended by signal {-code}"
     return f"ended with exit code {code}" if code else ""
 
 
-def _tap(stream: int, terminal: Terminal | None, until_started: ExitStack, copies: ExitStack) -> _Tap:
+def _start_tee(stream: int, terminal: PseudoTerminal | None, until_started: ExitStack, copies: ExitStack) -> _Tap:
     """Start a `tee` that passes the command's output on to one of our streams, and gives us a copy.
 
     The stack `until_started` closes our ends of the pipes once the command has its own.

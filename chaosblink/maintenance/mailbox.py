@@ -21,13 +21,13 @@ from pathlib import Path
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.system.environment import MAILBOX
-from chaosblink.waiting import repeated
+from chaosblink.waiting import repeating_in_background
 
 READY, CLOSED, MESSAGES = "ready", "closed", "messages.jsonl"
 IN_POD = Path("/tmp/chaosblink-mailbox")
 RELAY_EVERY_S = 2.0
 """Seconds between two commands in the run's pod, each of which costs the cluster some CPU."""
-CHUNK = 100_000
+CHUNK_BYTES = 100_000
 """The most bytes that one such command carries."""
 _AWAIT = 'n=0; until [ -e "$1" ]; do [ $((n += 1)) -le 50 ] || exit 0; sleep 0.2; done; echo ready'
 """A shell script that waits up to 10 s for a file, and prints `ready` if it appears."""
@@ -41,7 +41,7 @@ Execute = Callable[[list[str], bytes], str | None]
 """Runs a command with this input in the run's pod and returns its output; None unless the pod runs."""
 
 
-def of_run() -> Path | None:
+def current_folder() -> Path | None:
     """Return the mailbox of this run; None if it has none."""
     if folder := os.environ.get(MAILBOX):
         return Path(folder)
@@ -55,12 +55,12 @@ def send(folder: Path, **message: object) -> None:
 
 
 @contextmanager
-def relayed(execute: Execute, progress: Callable[[str], None]) -> Iterator[None]:
+def relaying_to_pod(execute: Execute, progress: Callable[[str], None]) -> Iterator[None]:
     """Connect this machine's mailbox, if it has one, to that of the run's pod."""
-    if (folder := of_run()) is None:
+    if (folder := current_folder()) is None:
         yield
         return
-    with repeated(_Relay(folder, execute, progress).turn, RELAY_EVERY_S):
+    with repeating_in_background(_Relay(folder, execute, progress).turn, RELAY_EVERY_S):
         yield
 
 
@@ -93,7 +93,7 @@ class _Relay:
         """Write at a fixed position, so that a repeat after a lost answer changes nothing."""
         with (self._folder / MESSAGES).open("a+b") as file:
             file.seek(self._sent_bytes)
-            chunk = file.read(CHUNK)
+            chunk = file.read(CHUNK_BYTES)
         words = ["sh", "-c", _WRITE, "dd", str(IN_POD / MESSAGES), str(self._sent_bytes), str(len(chunk))]
         if chunk and (size := self._execute(words, chunk)):
             self._sent_bytes = int(size)

@@ -13,13 +13,13 @@ from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
 from chaosblink.system.redaction import LEFT_OUT, NAMED, SHORTEST
 
-LONGEST = 2000
+MAX_LINE_BYTES = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""
-BURST = 500
+BURST_LINES = 500
 """The lines that are recorded at once."""
-PER_SECOND = 2
+LINES_PER_SECOND = 2
 """The lines that are recorded each second after such a burst."""
-LAST = 20
+LAST_LINES = 20
 """The last lines, which are recorded in any case."""
 _ESCAPES = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*|[ -/]*[0-~])|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 """Matches a terminal's escape sequences, such as colours and window titles, and control characters."""
@@ -33,7 +33,7 @@ Group 1 is the sequence that opens the screen. Group 2 is the one that ends it, 
 """
 
 
-class Lines:
+class LineFilter:
     """Splits one stream into lines, and drops those of private keys and of full-screen programs."""
 
     def __init__(self) -> None:
@@ -43,8 +43,8 @@ class Lines:
 
     def feed(self, data: bytes) -> list[bytes]:
         """Return the lines that this data completes."""
-        *lines, rest = _FULL_SCREEN.sub(_hidden, self._rest + data).split(b"\n")
-        self._rest = rest[-LONGEST - 2 :]  # enough to see that a line is too long, even without a final \r
+        *lines, rest = _FULL_SCREEN.sub(_drop_full_screen, self._rest + data).split(b"\n")
+        self._rest = rest[-MAX_LINE_BYTES - 2 :]  # enough to see that a line is too long, even without a final \r
         return [kept for line in lines if (kept := self._kept(line)).strip()]
 
     def _kept(self, line: bytes) -> bytes:
@@ -55,10 +55,10 @@ class Lines:
         if self._in_key:
             return b""
         line = line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar redraws after each \r; keep its last state
-        return line if len(line) <= LONGEST else b"[a long line is left out]"
+        return line if len(line) <= MAX_LINE_BYTES else b"[a long line is left out]"
 
 
-def _hidden(screen: re.Match[bytes]) -> bytes:
+def _drop_full_screen(screen: re.Match[bytes]) -> bytes:
     """Drop a full screen. While it is still open, keep just enough to recognize it again when more data comes."""
     opening, ending = screen.groups()
     if ending:
@@ -72,12 +72,12 @@ class Transcript:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._allowed = float(BURST)
+        self._allowed = float(BURST_LINES)
         """How many lines may be sent now: a token bucket."""
         self._at = time.monotonic_ns()
         """When the latest lines were printed."""
         self._skipped = 0
-        self._last = deque[bytes](maxlen=LAST)
+        self._last = deque[bytes](maxlen=LAST_LINES)
         """The latest of the skipped lines."""
         # The values of the user's environment variables whose names suggest a secret.
         values = (value for name, value in environment.CALLERS.items() if re.search(f"(?i){NAMED}", name))
@@ -86,7 +86,7 @@ class Transcript:
     def add(self, lines: list[bytes]) -> None:
         """Send lines that have just been printed."""
         now = time.monotonic_ns()
-        self._allowed = min(BURST, self._allowed + PER_SECOND * (now - self._at) / 1e9)
+        self._allowed = min(BURST_LINES, self._allowed + LINES_PER_SECOND * (now - self._at) / 1e9)
         self._at = now
         if count := min(len(lines), int(self._allowed)):
             self._allowed -= count
@@ -103,11 +103,11 @@ class Transcript:
         gap = [f"[lines left out: {self._skipped:,}]"] if self._skipped else []
         self._skipped = 0
         self._last.clear()
-        for line in gap + cleaned([each.decode(errors="replace") for each in lines], self._secrets):
+        for line in gap + sanitized([each.decode(errors="replace") for each in lines], self._secrets):
             mailbox.send(self._folder, line=line, at=self._at)
 
 
-def cleaned(lines: list[str], secrets: Collection[str]) -> list[str]:
+def sanitized(lines: list[str], secrets: Collection[str]) -> list[str]:
     """Return the same number of lines, without secrets and without a terminal's control sequences."""
     plain = [_ESCAPES.sub("", line) for line in lines]
     if any("\n" in line for line in plain):  # only a note from a test has newlines of its own

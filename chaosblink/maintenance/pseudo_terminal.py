@@ -25,7 +25,7 @@ _LOOK_EVERY_S = 0.05
 """Seconds between two looks at the window's size, the foreground job and whether the command has stopped."""
 
 
-class Terminal:
+class PseudoTerminal:
     """A pseudo-terminal that stands in for the one behind our descriptor `real`. The caller closes `slave`."""
 
     def __init__(self, real: int) -> None:

@@ -18,20 +18,20 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components, probes
-from chaosblink.activities import failing
+from chaosblink.activities import errors_fail_activity
 from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import Instance, PlatformError, Services, one_line
 from chaosblink.judgement.checkers.maintenance import OUTPUT, changes
-from chaosblink.maintenance import mailbox, output, sight
+from chaosblink.maintenance import mailbox, output, unseen_stores
 from chaosblink.platforms import Target, in_cluster, logs, open_target
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.waiting import Timeout, repeating_in_background, until
 
 BEGINS_WITHIN_S = 300
 """Seconds for the first message to arrive. The maintenance may begin by restarting a cluster's API."""
@@ -43,43 +43,45 @@ _REPORT_EVERY_S = 30.0
 """Seconds between two lines about the servers that are not back."""
 _REREAD_EVERY_S = 0.2
 """Seconds between two looks at the files of certificates."""
-SHOWN = 300
+MAX_LINE_CHARS = 300
 """Characters of a line that the timeline keeps."""
 
 
 def watch(longest_s: float, redundant_within: float) -> None:
     """Let the maintenance begin, record it for up to `longest_s`, and wait until every server is in service."""
-    with failing():
+    with errors_fail_activity():
         target = open_target()
-        folder = mailbox.of_run()
+        folder = mailbox.current_folder()
         if folder is None or any((folder / name).exists() for name in (mailbox.READY, mailbox.CLOSED)):
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
-        before = _servers(target)
+        before = _snapshot_servers(target)
         mark(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
-        listener = _Listener(folder, _secrets(target), services)
+        listener = _MailboxListener(folder, _platform_secrets(target), services)
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
     for event in ("injecting", "bitten"):
         mark("fault", fault | {"event": event}, listener.since)
     with (
-        repeated(partial(_relocate, target), RELOCATE_EVERY_S, PlatformError, ends_within=10),
-        repeated(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
+        repeating_in_background(
+            partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
+        ),
+        repeating_in_background(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
     ):
         listener.listen(longest_s)
         mark("fault", fault | {"event": "reverted"})
         with suppress(PlatformError):  # the round's own reads report a place that does not answer
-            _until_redundant(target, redundant_within)
-    with failing():
+            _wait_until_redundant(target, redundant_within)
+    with errors_fail_activity():
         _renew_certificates(services)
-        after = _servers(target)
+        after = _snapshot_servers(target)
         mark(MAINTENANCE, {"after": after})
     # Only now do we know the victims: the servers that have changed. Their keys are COMPONENT/NAME.
     victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
     mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
 
 
-def _until_redundant(target: Target, within: float) -> None:
+def _wait_until_redundant(target: Target, within: float) -> None:
     """Wait until every server is in service, except those of a store that the platform file no longer fits."""
     unseen: list[str] = []
     why = ""
@@ -87,7 +89,7 @@ def _until_redundant(target: Target, within: float) -> None:
     reported_at = -inf
 
     def look() -> None:
-        unseen[:] = sight.look(target)
+        unseen[:] = unseen_stores.find_unseen_stores(target)
 
     def redundant() -> bool:
         nonlocal why, reported_at
@@ -96,17 +98,17 @@ def _until_redundant(target: Target, within: float) -> None:
             reported_at = now
             left_s = within - (now - began)
             mark("mark", {"text": f"waiting up to {left_s:.0f} s for every server to be back: {why}", TO_USER: True})
-        why = _not_back(target, unseen)
+        why = _why_not_redundant(target, unseen)
         return not why
 
     # A timeout is no error here: the promise about redundancy is judged later, from the timeline.
-    with repeated(look, _LOOK_EVERY_S), suppress(Timeout):
+    with repeating_in_background(look, _LOOK_EVERY_S), suppress(Timeout):
         until(redundant, within, "every server is back", every=0.2)
-    for line in sight.newcomers(target, unseen):
+    for line in unseen_stores.unlisted_member_warnings(target, unseen):
         mark("mark", {"text": f"warning: {line}", TO_USER: True})
 
 
-def _not_back(target: Target, unseen: list[str]) -> str:
+def _why_not_redundant(target: Target, unseen: list[str]) -> str:
     """Return what keeps the servers that are in sight from being redundant, and note it on the timeline."""
     if not unseen:
         return probes.wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
@@ -116,7 +118,7 @@ def _not_back(target: Target, unseen: list[str]) -> str:
     return why
 
 
-class _Listener:
+class _MailboxListener:
     """Copies the mailbox's messages to the timeline."""
 
     def __init__(self, folder: Path, secrets: list[str], services: Services) -> None:
@@ -168,7 +170,7 @@ class _Listener:
             self._secrets = [*{*self._secrets, *logs.secrets_of(self._services)}]
         # Each message has one of these keys, whose value is its text.
         keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
-        texts = output.cleaned([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
+        texts = output.sanitized([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
         for message, key, text in zip(messages, keys, texts, strict=True):
             now = time.monotonic_ns()
             if self._offset is None:
@@ -179,13 +181,13 @@ class _Listener:
                 self._offset = sent_at - message["at"]
             at = min(now, message["at"] + self._offset)
             if key == "line":
-                mark("mark", {"text": OUTPUT + text[:SHOWN]}, at)
+                mark("mark", {"text": OUTPUT + text[:MAX_LINE_CHARS]}, at)
             else:
-                mark(MAINTENANCE, {key: text[:SHOWN]}, at)
+                mark(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
             self._ended |= key == "ends"
 
 
-def _secrets(target: Target) -> list[str]:
+def _platform_secrets(target: Target) -> list[str]:
     """Return the secrets of a file's accounts and servers. Those of other platforms are always removed."""
     if not isinstance(target, FileTarget):
         return []
@@ -198,7 +200,7 @@ def _renew_certificates(services: Services) -> None:
         rotation.renew_certificates(service)
 
 
-def _relocate(target: Target) -> None:
+def _refresh_container_addresses(target: Target) -> None:
     """Look up the address of each container again, because the maintenance may have replaced it."""
     if isinstance(target, HostsTarget):
         for name, (kind, server) in target.servers.items():
@@ -207,15 +209,15 @@ def _relocate(target: Target) -> None:
                     target.relocate(name)
 
 
-def _servers(target: Target) -> dict[str, dict[str, Any]]:
+def _snapshot_servers(target: Target) -> dict[str, dict[str, Any]]:
     """Return what each server runs, and since when. A pod may have two servers, so the keys include the component."""
     instances = target.instances()
     with ThreadPoolExecutor(2) as pool:  # more would disturb the clients
-        results = pool.map(partial(_server, target), instances)
+        results = pool.map(partial(_snapshot_server, target), instances)
     return {f"{each.component}/{each.name}": facts for each, facts in zip(instances, results, strict=True)}
 
 
-def _server(target: Target, instance: Instance) -> dict[str, Any]:
+def _snapshot_server(target: Target, instance: Instance) -> dict[str, Any]:
     """Return one server's process, image and version, as far as they can be read."""
     facts: dict[str, Any] = {}
     with suppress(PlatformError):

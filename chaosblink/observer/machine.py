@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
 from chaosblink.observer.processes import TICK_S
 from chaosblink.system.limits import control_groups
 
@@ -51,7 +51,7 @@ def sample() -> Event:
     cpu_ns = time.thread_time_ns() - cpu_before_ns
     # Some sandboxes count CPU time only in steps of 10 ms, so it may be 0 or too high.
     work_ns = min(wall_ns, cpu_ns) if cpu_ns else wall_ns
-    return Event(time.monotonic_ns(), MACHINE, {"work_us": round(work_ns / 1e3)})
+    return Event(time.monotonic_ns(), MACHINE_EVENT, {"work_us": round(work_ns / 1e3)})
 
 
 def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
@@ -133,7 +133,7 @@ class StealSampler:
         if not before:
             return []
         before_ns, stolen_s_before = before
-        return [Event(now_ns, STOLEN, share(stolen_s - stolen_s_before, now_ns - before_ns))]
+        return [Event(now_ns, STOLEN_CPU_EVENT, share(stolen_s - stolen_s_before, now_ns - before_ns))]
 
 
 def share(used_s: float, within_ns: int) -> dict[str, float]:

@@ -10,7 +10,7 @@ import os
 from typing import TYPE_CHECKING, TypeGuard
 
 from chaosblink.components.target import Target
-from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
+from chaosblink.instances import Instance, Lifetime, PlatformError, server_name_at
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.system import plugins
 from chaosblink.system.environment import DESCRIPTION
@@ -27,8 +27,8 @@ __all__ = [
     "PlatformError",
     "Target",
     "in_cluster",
-    "name_at",
     "open_target",
+    "server_name_at",
 ]
 NAME_A_FILE = "name your servers with --platform FILE; `chaosblink describe` prints a first file"
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.history import OWN_PATH, READ_BACK
+from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import Target, logs
 from chaosblink.platforms.file import path_keys, platform_file
@@ -32,7 +32,7 @@ SUMMARY = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
 _SECRET = re.compile(rf"{redaction.NAMED}|_input")
 """Matches the names of an account's secrets."""
-_MAY_HOLD_SECRETS = (*redaction.COMMANDS, "url", "body", READ_BACK, path_keys.LOGIN)
+_MAY_HOLD_SECRETS = (*redaction.COMMANDS, "url", "body", READ_BACK_KEY, path_keys.LOGIN)
 """The settings of a service that are free text, and that are read with `Service.value`."""
 
 
@@ -79,7 +79,7 @@ class FileTarget(Target):
             {component: service_of(part) for component, part in self.parts.items()}
         )
         for name, path in self.parts.paths.items():
-            services[OWN_PATH + name] = path_keys.service_of(
+            services[USER_PATH_PREFIX + name] = path_keys.service_of(
                 name, path, self._header_secret, self._private, self._directory
             )
         _remember_secrets(services)

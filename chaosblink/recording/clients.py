@@ -3,7 +3,8 @@
 A round is one injection of a fault, and a checker judges its recording. A *path* names one client and its route to a
 database, such as `vault/fresh`. *Probers* start operations at a fixed rate. *Stock* clients (ordinary libraries with
 their own retries) and Locust's users wait for each answer. An operation is *bad* if it fails or exceeds its path's time
-limit. Locust has two paths: LOCUST for our simulated users, and OWN_LOAD for the user's own locustfile.
+limit. Locust has two paths: LOCUST_PATH for our simulated users, and USER_LOCUSTFILE_PATH for the user's own
+locustfile.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_LOAD, UNUSED, Operation
+from chaosblink.history import LOCUST_PATH, UNUSED_LIBRARY_SUFFIX, USER_LOCUSTFILE_PATH, Operation
 
 STOCK_LIMIT_MS = 1000.0
 """A stock client's write is bad if it takes longer, even if the client's own retries succeed in the end."""
@@ -66,7 +67,7 @@ class Client:
     @property
     def title(self) -> str:
         """The client's name as it appears in a sentence."""
-        return {LOCUST: "Locust", OWN_LOAD: "the locustfile"}.get(self.path, self.path)
+        return {LOCUST_PATH: "Locust", USER_LOCUSTFILE_PATH: "the locustfile"}.get(self.path, self.path)
 
     def by_request(self) -> dict[str, list[Operation]]:
         """Return the operations by their kind of request; most clients have one kind, without a name."""
@@ -92,7 +93,7 @@ def gathered(
     probed = by_path(probes)
     all_paths = dict.fromkeys([*paths, *probed])
     clients = [_prober(path, probed.get(path, []), paths.get(path, {})) for path in all_paths]
-    clients += [each for each in _stock(stock) if not each.path.endswith(UNUSED)]
+    clients += [each for each in _stock(stock) if not each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
 
     load = (each if isinstance(each, Operation) else as_operation(number, each) for number, each in enumerate(requests))
     login_interval_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
@@ -104,7 +105,7 @@ def gathered(
 
 def unused(stock: Iterable[Operation]) -> list[Client]:
     """Return the stock clients that `gathered` leaves out, because the user's applications have other libraries."""
-    return [_with_limit_applied(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED)]
+    return [_with_limit_applied(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
 
 
 def _stock(operations: Iterable[Operation]) -> list[Client]:
@@ -122,7 +123,7 @@ def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
 def _prober(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
     """Return the client of a path with the settings that round.json has `stated` for it."""
     limit_ms = stated.get("limit_ms") or stated.get("deadline_ms") or inf
-    if path == OWN_LOAD:  # it is recorded among the probers, but waits for each answer
+    if path == USER_LOCUSTFILE_PATH:  # it is recorded among the probers, but waits for each answer
         return Client(path, operations, limit_ms, pause_ms=OWN_PAUSE_MS)
     return Client(path, operations, limit_ms, interval_ms=stated.get("interval_ms", 0))
 
@@ -132,7 +133,9 @@ def as_operation(number: int, request: Mapping[str, Any]) -> Operation:
     end = request["end"]
     start = request.get("start", end)
     due = start  # the log has no planned start
-    succeeded = Operation(LOCUST, "read", f"{LOCUST}-{number}", due, start, end, "ok", request=request.get("step", ""))
+    succeeded = Operation(
+        LOCUST_PATH, "read", f"{LOCUST_PATH}-{number}", due, start, end, "ok", request=request.get("step", "")
+    )
     return succeeded if request["ok"] else replace(succeeded, outcome="fail", reason=request.get("error", ""))
 
 

@@ -19,12 +19,12 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.history import (
-    BEHIND,
-    CONFIRMED,
-    IN_SETS,
-    LOCUST,
-    OWN_PATH,
-    PLAIN,
+    LOCUST_PATH,
+    PATIENT_CONFIRMED,
+    PATIENT_PLAIN,
+    SHARDED_STORE,
+    STORE_BEHIND_COMPONENT,
+    USER_PATH_PREFIX,
     Arrival,
     Event,
     EventRead,
@@ -111,8 +111,8 @@ class Round:
         confirmed writes, only those must survive. The timed clients' writes then count as plain ones.
         """
         store = store_of(timed.path)
-        has_confirming_client = f"{store}/{CONFIRMED}" in self.settings.get("patient_paths", ())
-        return replace(timed, path=f"{store}/{PLAIN}") if has_confirming_client else timed
+        has_confirming_client = f"{store}/{PATIENT_CONFIRMED}" in self.settings.get("patient_paths", ())
+        return replace(timed, path=f"{store}/{PATIENT_PLAIN}") if has_confirming_client else timed
 
     @property
     def component(self) -> str:
@@ -177,12 +177,12 @@ class Round:
     @property
     def led(self) -> str:
         """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
-        return str(self.settings.get("led") or BEHIND.get(self.component, self.component))
+        return str(self.settings.get("led") or STORE_BEHIND_COMPONENT.get(self.component, self.component))
 
     @property
     def store(self) -> str:
         """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
-        has_sets = self.led == IN_SETS
+        has_sets = self.led == SHARDED_STORE
         return f"{self.led}-{self.set_number}" if has_sets else self.led
 
     @property
@@ -215,9 +215,11 @@ class Round:
         `which` is `under-fault`, `bystanders`, `all`, or a list of products such as `a,b`. The user's own application
         is selected only by its name, such as `http-orders`.
         """
-        if which.startswith(OWN_PATH):
+        if which.startswith(USER_PATH_PREFIX):
             return [which] if which in map(store_of, self.paths()) else []
-        written = sorted({store_of(path) for path in self.paths() if path != "login" and not path.startswith(OWN_PATH)})
+        written = sorted(
+            {store_of(path) for path in self.paths() if path != "login" and not path.startswith(USER_PATH_PREFIX)}
+        )
         if which == "all":
             return written
         if which == "under-fault":
@@ -255,7 +257,7 @@ class Round:
     def users_of(self, path: str) -> list[Client]:
         """Return the clients that a promise about this path covers; for logins, that includes Locust."""
         own = self.clients.get(path, Client(path, []))
-        return [own, self.clients[LOCUST]] if path == "login" and LOCUST in self.clients else [own]
+        return [own, self.clients[LOCUST_PATH]] if path == "login" and LOCUST_PATH in self.clients else [own]
 
     def lacks(self, *needs: str) -> str:
         """Return why the round cannot be judged: a needed file is unusable, or t0 is unknown. Empty if it can."""

@@ -15,12 +15,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 from math import inf
 
-from chaosblink.history import STOCK_ID, FinalRead, Operation, store_of
+from chaosblink.history import STOCK_ID_PREFIX, FinalRead, Operation, store_of
 
 
 def is_stock(op: Operation) -> bool:
     """Return whether a stock client stored this write under its id."""
-    return op.id.startswith(STOCK_ID)
+    return op.id.startswith(STOCK_ID_PREFIX)
 
 
 def looked_for(applications: Iterable[Operation], stock_reads: list[FinalRead]) -> list[Operation]:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from itertools import takewhile
 from math import inf
 
-from chaosblink.history import DIRECT, Operation, kind_of, store_of
+from chaosblink.history import PATIENT_DIRECT, Operation, client_kind_of, store_of
 from chaosblink.recording.clients import by_path
 from chaosblink.recording.round_facts import Unseen
 
@@ -45,7 +45,9 @@ def without_bypasses(writes: list[Operation], unseen: Mapping[str, Unseen], t0: 
         return writes
 
     def bypassed(op: Operation) -> bool:
-        return op.outcome == "ok" and op.end > t0 and kind_of(op.path) == DIRECT and _component(op) in moved
+        return (
+            op.outcome == "ok" and op.end > t0 and client_kind_of(op.path) == PATIENT_DIRECT and _component(op) in moved
+        )
 
     return [replace(op, outcome="unknown", server="") if bypassed(op) else op for op in writes]
 

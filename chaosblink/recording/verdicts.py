@@ -19,7 +19,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from chaosblink.history import OWN_PATH
+from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.recording.files import ROUND
 from chaosblink.system import text_files
 
@@ -236,7 +236,7 @@ class Verdict:
     @property
     def is_about_application(self) -> bool:
         """Whether its promise is about one of the user's own applications."""
-        return any(name.startswith(OWN_PATH) for name in (*self.terms.paths, self.terms.stores))
+        return any(name.startswith(USER_PATH_PREFIX) for name in (*self.terms.paths, self.terms.stores))
 
     @property
     def is_conformance(self) -> bool:

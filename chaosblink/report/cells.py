@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import NamedTuple
 
-from chaosblink.history import OWN_PATH, kind_of, store_of
+from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, Tally
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, names, seconds
 from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, R, RoundDowntime
@@ -161,7 +161,7 @@ def _remarks_on_writers(writes: WriteImpact) -> Iterator[str]:
     if late := writes.late_library:
         yield f"a client library needed {seconds(late.worst)}" if late.worst else "a client library did not recover"
     if library := writes.unlimited_library:
-        yield f"the client library {kind_of(library.path)} was down for {seconds(library.ms)} ({NO_LIMIT})"
+        yield f"the client library {client_kind_of(library.path)} was down for {seconds(library.ms)} ({NO_LIMIT})"
 
 
 def _write_details(writes: WriteImpact) -> Iterator[str]:
@@ -362,7 +362,9 @@ def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow
         details += _older_figure(application.time)
         remarks += filter(None, [_why_judged_otherwise(application.time, bound, "requests")])
     service = replace(_application_service(application), details=details, remarks=remarks)
-    return ApplicationRow(store_of(application.path).removeprefix(OWN_PATH), service, _application_data(application))
+    return ApplicationRow(
+        store_of(application.path).removeprefix(USER_PATH_PREFIX), service, _application_data(application)
+    )
 
 
 def _application_service(application: ApplicationImpact) -> Cell:

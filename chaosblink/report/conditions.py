@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import Any
 
-from chaosblink.history import OWN_PATH
+from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
@@ -168,7 +168,7 @@ def _load_parameters(recorded: dict[str, Any]) -> dict[str, Any]:
         # The measured capacity differs in every run, and so do the rates that follow from it. Only the share is stable.
         percent = round(100 // _SHARE_STEP * offered / capacity) * _SHARE_STEP
         users: Any = f"arriving with about {percent} % of the capacity"
-        paths = {name: interval for name, interval in paths.items() if not name.startswith(OWN_PATH)}
+        paths = {name: interval for name, interval in paths.items() if not name.startswith(USER_PATH_PREFIX)}
     elif offered:
         users = f"arriving with {offered:g} requests a second"
     else:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.history import OWN_PATH
+from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers.coverage import LOGIN
@@ -177,7 +177,7 @@ def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
 
 def _is_loaded(path: str) -> bool:
     """Return whether the search's load goes to this path."""
-    return path == LOGIN or path.startswith(OWN_PATH)
+    return path == LOGIN or path.startswith(USER_PATH_PREFIX)
 
 
 def _recovery_s(recorded: Round) -> float:

@@ -1,8 +1,9 @@
 """Draws the load that a round offered, and what became of it: a graph of requests a second for the report.
 
 A round is one injection of a fault, at `t0`. The load comes from Locust, and from the clients of the user's own
-applications, whose paths begin with OWN_PATH. "Offered" requests are those that were planned. If Locust simulates
-arriving people (`recorded.arrivals`), each arrival records the planned rate, and the requests sent may differ from it.
+applications, whose paths begin with USER_PATH_PREFIX. "Offered" requests are those that were planned. If Locust
+simulates arriving people (`recorded.arrivals`), each arrival records the planned rate, and the requests sent may differ
+from it.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from statistics import fmean
 
-from chaosblink.history import LOCUST, OWN_PATH, Operation
+from chaosblink.history import LOCUST_PATH, USER_PATH_PREFIX, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.graphs.canvas import Figure, Look, chart
 from chaosblink.report.graphs.chart_round import Window, binned, lines
@@ -22,7 +23,9 @@ _LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served":
 
 def requests(recorded: Round, view: Window) -> Figure | None:
     """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
-    clients = [client for path, client in recorded.clients.items() if path == LOCUST or path.startswith(OWN_PATH)]
+    clients = [
+        client for path, client in recorded.clients.items() if path == LOCUST_PATH or path.startswith(USER_PATH_PREFIX)
+    ]
     operations = [op for client in clients for op in client.operations]
     if not operations:
         return None
@@ -47,7 +50,7 @@ def _offered(recorded: Round, operations: list[Operation], bin_middles: list[flo
     """Return the planned requests a second, by the middle of each bin."""
     if not recorded.arrivals:
         return _per_second((op.due for op in operations), t0)
-    offered = _per_second((op.due for op in operations if op.path != LOCUST), t0)
+    offered = _per_second((op.due for op in operations if op.path != LOCUST_PATH), t0)
     rates_by_bin = dict(binned(((arrival.due, arrival.rate) for arrival in recorded.arrivals), t0, BIN_S * 1000))
     rate = recorded.arrivals[0].rate
     for at in bin_middles:

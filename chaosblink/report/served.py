@@ -11,13 +11,13 @@ from dataclasses import asdict
 from statistics import median
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_LOAD
+from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.service import Phase
 from chaosblink.judgement.impact.served import Served
 from chaosblink.report.wording import amount
 
-USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
+USERS = {LOGIN: "login prober", LOCUST_PATH: "Locust's requests", USER_LOCUSTFILE_PATH: "your locustfile"}
 """The clients that stand for users, and their names in a table."""
 PHASES = ("before", "during", "after")
 COLUMNS = {

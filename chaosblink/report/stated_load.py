@@ -1,8 +1,9 @@
 """Words the load of a run for the report: what was offered and sent, who got in, and how often we probed the store.
 
 A round is one injection of a fault. A path is one measuring client, which sends a request every `interval_ms`. The
-user's own paths, which begin with OWN_PATH, call the user's applications, and OWN_LOAD is the user's locustfile.
-Probers are our own clients of the store (the database) under fault. People are Locust's simulated users.
+user's own paths, which begin with USER_PATH_PREFIX, call the user's applications, and USER_LOCUSTFILE_PATH is the
+user's locustfile. Probers are our own clients of the store (the database) under fault. People are Locust's simulated
+users.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
+from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import DELAYED
@@ -58,11 +59,11 @@ def really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
 
 def _of_paths(rounds: Sequence[Round]) -> str:
     """Say how much each of the user's paths got, unless one of them got the whole load."""
-    own_paths = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(OWN_PATH))
+    own_paths = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(USER_PATH_PREFIX))
     one_got_everything = len(own_paths) == 1 and not any(each.with_logins for each in rounds)
     if not own_paths or one_got_everything:
         return ""
-    parts = [f"{store_of(path).removeprefix(OWN_PATH)} got {rate(path, rounds)} requests" for path in own_paths]
+    parts = [f"{store_of(path).removeprefix(USER_PATH_PREFIX)} got {rate(path, rounds)} requests" for path in own_paths]
     return f"Each second, {', '.join(parts)}."
 
 
@@ -94,7 +95,7 @@ def _intervals(recorded: Round) -> dict[str, float]:
     """Return the ms between each path's operations. A locustfile sets its own pace."""
     paths = recorded.settings.get("paths")
     intervals = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
-    return {path: ms for path, ms in intervals.items() if is_number(ms) and ms and path != OWN_LOAD}
+    return {path: ms for path, ms in intervals.items() if is_number(ms) and ms and path != USER_LOCUSTFILE_PATH}
 
 
 def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
@@ -108,6 +109,6 @@ def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
 def _probes(paths: Mapping[str, Any]) -> float:
     """Return the requests a second of the login prober and the user's paths together."""
     intervals_ms = (
-        path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(OWN_PATH)
+        path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(USER_PATH_PREFIX)
     )
     return round(sum(1000 / float(ms) for ms in intervals_ms if ms), 1)

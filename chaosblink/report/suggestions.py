@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 import yaml
 
-from chaosblink.history import OWN_PATH
+from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.ceilings import counts_clients, is_time, worst_figure
@@ -177,8 +177,8 @@ def _place(verdict: Verdict, promise: Promise) -> _Place | None:
     is_storm = verdict.experiment.endswith("storm")  # many faults in a row
     if not store or not follows_platform_file or is_storm:
         return None
-    if store.startswith(OWN_PATH):  # one of the user's applications
-        return _Place(section="paths", entry=store.removeprefix(OWN_PATH))
+    if store.startswith(USER_PATH_PREFIX):  # one of the user's applications
+        return _Place(section="paths", entry=store.removeprefix(USER_PATH_PREFIX))
     if not class_of(store).entry.takes_may_lose:
         return None
     if is_maintenance:  # the experiment's entry would apply to every store

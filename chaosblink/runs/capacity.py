@@ -20,14 +20,14 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs import load_step, rates, trial
-from chaosblink.runs.streams import STARTS_WITHIN
+from chaosblink.runs import load_step, rates, trial_clients
+from chaosblink.runs.background_clients import STARTS_WITHIN_S
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout
 
-AT_ONCE = (2, 8, 32, 128)
+CONCURRENCY_STEPS = (2, 8, 32, 128)
 """The open requests of each step."""
-GROWTH = 1.15
+MIN_GROWTH = 1.15
 """Throughput has stopped growing if a step does not serve this multiple of the one before."""
 WARM_UP_S = 1.5
 """Seconds that a step of logins ignores at its start."""
@@ -38,58 +38,58 @@ _USERS_PER_PROCESS = 8
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class StepResult:
     """The successful requests a second with some number of open requests, and how many requests failed."""
 
     per_second: float
     failed: int
 
 
-def measured(target: Target, progress: Callable[[str], None]) -> float:
+def measure_requests_per_s(target: Target, progress: Callable[[str], None]) -> float:
     """Return the requests a second that the platform serves if the logins and each path get equally many.
 
     Each is measured alone. They may share a bottleneck, so we add their times for one request: the harmonic mean.
     """
     capacities = []
-    with trial.clients(target, progress) as spec:
-        steps = {path.path: partial(_login_step, target, Path(spec.folder)) for path in workload.login_paths(spec)}
-        steps |= {path.path: partial(_path_step, spec, path) for path in workload.own_paths(spec)}
+    with trial_clients.temporary_clients(target, progress) as spec:
+        steps = {path.path: partial(_measure_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)}
+        steps |= {path.path: partial(_measure_user_requests, spec, path) for path in workload.own_paths(spec)}
         if not steps:
             raise PlatformError(rates.NOTHING_TO_LOAD)
         for name, step in steps.items():
             progress(f"measuring the capacity of {name}")
-            per_second = highest(step)
+            per_second = best_throughput(step)
             if not per_second:
                 raise PlatformError(f"the capacity of {name} is unknown, because its requests fail without a fault")
             capacities.append(per_second)
     return round(harmonic_mean(capacities), 1)
 
 
-def highest(step: Callable[[int], Step]) -> float:
+def best_throughput(step: Callable[[int], StepResult]) -> float:
     """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput."""
     best = 0.0
     last_good = 0
-    for at_once in AT_ONCE:
+    for at_once in CONCURRENCY_STEPS:
         result = step(at_once)
-        if _overloaded(result):
-            return _below_the_limit(step, best, good=last_good, bad=at_once)
+        if _is_overloaded(result):
+            return _bisect_for_best_throughput(step, best, good=last_good, bad=at_once)
         best_before = best
         best = max(best, result.per_second)
         last_good = at_once
-        if best <= GROWTH * best_before:
+        if best <= MIN_GROWTH * best_before:
             break
     return best
 
 
-def _below_the_limit(step: Callable[[int], Step], best: float, good: int, bad: int) -> float:
+def _bisect_for_best_throughput(step: Callable[[int], StepResult], best: float, good: int, bad: int) -> float:
     """Return the best throughput between `good` open requests, which were served, and `bad`, which were not.
 
     A server's limit on connections may be anywhere between them, so we bisect until the two are close.
     """
-    while bad > max(good + 1, GROWTH * good):
+    while bad > max(good + 1, MIN_GROWTH * good):
         middle = (good + bad) // 2
         result = step(middle)
-        if _overloaded(result):
+        if _is_overloaded(result):
             bad = middle
         elif result.per_second <= best:
             break
@@ -99,28 +99,28 @@ def _below_the_limit(step: Callable[[int], Step], best: float, good: int, bad: i
     return best
 
 
-def _overloaded(step: Step) -> bool:
+def _is_overloaded(step: StepResult) -> bool:
     """Return whether over 1 % of a step's requests failed. A single failure never counts."""
     succeeded = step.per_second * STEP_S
     return step.failed > max(1, succeeded / 100)
 
 
-def _login_step(target: Target, folder: Path, at_once: int) -> Step:
+def _measure_logins(target: Target, folder: Path, at_once: int) -> StepResult:
     log = folder / f"users-{at_once}.jsonl"
     command, environment = locust.headless(target, log, at_once, think_s=0)
     command += locust.in_processes(min(at_once // _USERS_PER_PROCESS, locust.most_workers()))
     with ChildProcess("locust", command, folder / "locust.log", environment) as load:
         try:
-            load_step.wait_for_first_request(load, log, STARTS_WITHIN, "Locust gets an answer")
+            load_step.wait_for_first_request(load, log, STARTS_WITHIN_S, "Locust gets an answer")
         except Timeout as timeout:
             raise PlatformError(f"the capacity of the logins is unknown: {timeout}") from None
         step = load_step.measure(load, log, WARM_UP_S, STEP_S)
     outcomes = [request["ok"] for request in step.requests]
-    return Step(sum(outcomes) / step.seconds, outcomes.count(False))
+    return StepResult(sum(outcomes) / step.seconds, outcomes.count(False))
 
 
-def _path_step(spec: Spec, path: PathSpec, at_once: int) -> Step:
-    async def step() -> Step:
+def _measure_user_requests(spec: Spec, path: PathSpec, at_once: int) -> StepResult:
+    async def step() -> StepResult:
         recorder = Recorder(Path(spec.folder), [path.path])
         without_pauses = PathSpec(path.path, interval_ms=1, deadline_ms=path.deadline_ms)
         return await _ManyAtATime(without_pauses, path_of(spec, path), recorder, "capacity").sample(at_once)
@@ -134,7 +134,7 @@ class _ManyAtATime(Prober):
     From that class, `_issue` starts a request, `_open` has the unfinished ones, and `_recorder` counts all outcomes.
     """
 
-    async def sample(self, at_once: int) -> Step:
+    async def sample(self, at_once: int) -> StepResult:
         """Keep this many operations open for the time of a step."""
         counts = self._recorder.counts[self._spec.path]  # live counters: `due` were started, and `ok` succeeded
         began = time.monotonic()
@@ -150,4 +150,4 @@ class _ManyAtATime(Prober):
             per_second = max(per_second, counts["ok"] / (time.monotonic() - began))
         finally:
             await self._path.close()
-        return Step(per_second, counts["due"] - counts["ok"])
+        return StepResult(per_second, counts["due"] - counts["ok"])

@@ -19,8 +19,8 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.observer import machine
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.runs import rates, specs, trial
-from chaosblink.runs.rates import Cost, Rates
+from chaosblink.runs import rates, specs, trial_clients
+from chaosblink.runs.rates import PathCost, Rates
 from chaosblink.system import plugins
 from chaosblink.system.limits import allowed_cores
 
@@ -28,7 +28,7 @@ KUBERNETES_CORES = 0.7
 """The cores of the reference machine that Kubernetes itself takes on kind, where all nodes share one machine."""
 LOGINS_PER_SECOND = 6
 """The logins of the usual load, including those that catch up after an outage. Each computes one password hash."""
-LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
+LOAD_BY_SPARE_CORES = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
 """Locust's requests a second by the spare cores that they need. One process can send each of them."""
 LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
 """Locust's requests a second without spare cores, and on a machine below `_CORES_FOR_THE_LOW_LOAD`."""
@@ -39,7 +39,7 @@ _COSTLIEST_HASH_MS = 300.0
 """A costlier password hash leaves no room for the usual load."""
 
 
-def of(target: Target, loses_a_node: bool = False) -> Rates:
+def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
     """Return the rates for a platform on this machine, except where its settings state them.
 
     `loses_a_node` says that one of the run's experiments breaks a whole Kubernetes node.
@@ -47,13 +47,15 @@ def of(target: Target, loses_a_node: bool = False) -> Rates:
     spec = workload.clients(target, run="rates", folder=Path(), paths=[])  # only read; no client is started
     hash_ms = logins_of(spec).hash_ms
     costs = {
-        trial.name(path): Cost(usual_ms=path.interval_ms, cost_ms=hash_ms if path.path == rates.LOGIN else None)
-        for path in trial.connecting(spec)
+        trial_clients.rate_name(path): PathCost(
+            usual_ms=path.interval_ms, cost_ms=hash_ms if path.path == rates.LOGIN_PATH else None
+        )
+        for path in trial_clients.connecting_paths(spec)
     }
     if not _may_share_cores_with_servers(target):
-        return rates.chosen(costs, spare_cores=None, settings=target.settings)
+        return rates.default_rates(costs, spare_cores=None, settings=target.settings)
 
-    machine_slowness = slowness(target)
+    machine_slowness = measure_slowness(target)
     platform_cores = extras.of(target).cores_under_load()  # 0 if the platform states no need for arriving people
     node_cores = psutil.cpu_count() or 1
     real_cores = node_cores if names.in_pod() else allowed_cores()  # our pod's CPU limit does not bind the servers
@@ -65,7 +67,7 @@ def of(target: Target, loses_a_node: bool = False) -> Rates:
         # ours, so we never count on more than one round needs.
         our_pods_limit = allowed_cores() / machine_slowness
         spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rates.ROUND_CORES)
-    chosen = rates.chosen(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
+    chosen = rates.default_rates(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
 
     settings_fix_logins = "users" in chosen.given or "logins" in chosen.given
     if not platform_cores or settings_fix_logins:
@@ -107,21 +109,21 @@ def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_c
     if "pace" in chosen.given:  # the settings overrule our estimate of the spare cores
         return at(rates.USUAL_LOAD)
     if cores < _CORES_FOR_THE_LOW_LOAD:
-        return at(LOWEST_LOAD, rates.NO_CPU)
-    return at(_highest_load_for(chosen.spare_cores or 0), rates.NO_CPU)
+        return at(LOWEST_LOAD, rates.NO_CPU_REASON)
+    return at(_highest_load_for(chosen.spare_cores or 0), rates.NO_CPU_REASON)
 
 
 def _highest_load_for(spare_cores: float) -> float:
-    for needed_cores, load in LOADS.items():
+    for needed_cores, load in LOAD_BY_SPARE_CORES.items():
         if spare_cores >= needed_cores:
             return load
     return LOW_LOAD
 
 
-def slowness(target: Target) -> float:
+def measure_slowness(target: Target) -> float:
     """Return the machine's slowness, at least 1. Other programs add to it, but the platform's own processes do not."""
     # The observer's samplers measure the CPU use of the platform's processes, which `machine.slowness` leaves out.
-    spec = specs.observer(target, Path(), [])
+    spec = specs.observer_spec(target, Path(), [])
     sampler_classes = plugins.every("samplers").values() if spec.processes else []
     samplers = [sampler_class(spec) for sampler_class in sampler_classes]
     return max(1.0, machine.slowness(lambda: [event for sampler in samplers for event in sampler.sample()]))

@@ -25,11 +25,11 @@ from chaosblink.recording.files import LOST_IDS, LOST_WRITES, TIMELINE, WALL_EVE
 from chaosblink.system.redaction import without_known
 
 
-def states(target: Target) -> dict[str, object]:
+def ask_server_states(target: Target) -> dict[str, object]:
     """Ask every server for its state, and return the data of a STATES event. No error ends the round."""
     by_component = []
     with suppress(Exception), ThreadPoolExecutor() as pool:  # a cluster's API may be away
-        by_component = list(pool.map(partial(_of_component, target), target.components()))
+        by_component = list(pool.map(partial(_ask_component, target), target.components()))
     return {
         "servers": {name: state for each in by_component for name, state in each.servers.items()},
         "obstacles": [line for each in by_component for line in each.obstacles],
@@ -43,20 +43,20 @@ class _ComponentState(NamedTuple):
     """What holds up service, according to the servers."""
 
 
-def _of_component(target: Target, name: str) -> _ComponentState:
+def _ask_component(target: Target, name: str) -> _ComponentState:
     """Ask the servers of one component, such as a database. Keep whatever was learned before an error."""
     state = _ComponentState({instance.name: "could not be asked" for instance in target.instances(name)}, [])
     with suppress(Exception):  # client libraries raise their own types
         servers = components.of(target, name)
         answers = servers.answers()
-        state.servers.update({each.name: _state(target, each, answer) for each, answer in answers.items()})
+        state.servers.update({each.name: _state_in_words(target, each, answer) for each, answer in answers.items()})
         for instance in (each for each, answer in answers.items() if answer.role):
             with suppress(Exception):
                 state.obstacles.extend(servers.obstacles(instance))
     return state
 
 
-def _state(target: Target, instance: Instance, answer: Answer) -> str:
+def _state_in_words(target: Target, instance: Instance, answer: Answer) -> str:
     """Return a server's state in words. A silent server is `down` only if we can see that its process is gone."""
     if answer.role:
         return answer.role if answer.attached else f"{answer.role} without a leader"
@@ -67,7 +67,7 @@ def _state(target: Target, instance: Instance, answer: Answer) -> str:
     return "no answer"
 
 
-def write_lost(folder: Path, written: Iterable[Operation], lost: dict[str, list[str]], clock: WallClock) -> None:
+def write_lost_writes(folder: Path, written: Iterable[Operation], lost: dict[str, list[str]], clock: WallClock) -> None:
     """Write the ids that each server lacks, and a table that says when and how each one was acknowledged."""
     (folder / LOST_IDS).write_text(json.dumps(lost, indent=1))
     lost_ids = {server: set(ids) for server, ids in lost.items()}
@@ -76,16 +76,16 @@ def write_lost(folder: Path, written: Iterable[Operation], lost: dict[str, list[
         table.writerow(["acknowledged", "id", "path", "acknowledged by", "missing on"])
         for op in sorted(written, key=lambda op: op.end):
             if missing_on := [server for server, ids in lost_ids.items() if op.id in ids]:
-                table.writerow([clock.exactly(op.end), op.id, op.path, op.server, " ".join(missing_on)])
+                table.writerow([clock.iso_time(op.end), op.id, op.path, op.server, " ".join(missing_on)])
 
 
-def write_events(folders: Collection[Path]) -> None:
+def write_event_logs(folders: Collection[Path]) -> None:
     """Write the faults and changes of each round that was recorded, with the time of day."""
     for folder in folders:
         with suppress(OSError, ValueError):
-            if clock := WallClock.of(round_facts.read(folder)):
-                changes = _changes(read_events(folder / TIMELINE))
-                lines = "".join(f"{clock.exactly(at)} {what}\n" for at, what in changes)
+            if clock := WallClock.of_round(round_facts.read(folder)):
+                changes = _log_lines(read_events(folder / TIMELINE))
+                lines = "".join(f"{clock.iso_time(at)} {what}\n" for at, what in changes)
                 (folder / WALL_EVENTS).write_text(lines, encoding="utf-8")
 
 
@@ -98,7 +98,7 @@ def remove_secrets(files: Iterable[Path]) -> None:
                 file.write_bytes(kept.encode(errors="surrogateescape"))
 
 
-def seal(folders: Collection[Path]) -> None:
+def redact_and_seal(folders: Collection[Path]) -> None:
     """Remove the secrets from these rounds' files. Then note where each file ends, so that a truncation will show."""
     for folder in folders:
         remove_secrets(folder.rglob("*"))
@@ -106,7 +106,7 @@ def seal(folders: Collection[Path]) -> None:
             round_folder.note_ends(folder)
 
 
-def _changes(events: Iterable[Event]) -> Iterator[tuple[int, str]]:
+def _log_lines(events: Iterable[Event]) -> Iterator[tuple[int, str]]:
     """Yield the time (ns) and a line for each step of a fault, each note, and each change of a server's role."""
     roles: dict[str, str] = {}
     for event in events:

@@ -19,7 +19,7 @@ from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import TIMELINE
 from chaosblink.waiting import Timeout
 
-SATURATED = 0.75
+SATURATED_SHARE = 0.75
 """The machine is saturated if tasks wait for a CPU for more than this share of the time."""
 
 
@@ -35,7 +35,7 @@ class FalseStart(PlatformError):
 
 
 @contextmanager
-def noticed(go: Path) -> Iterator[None]:
+def raising_if_cpu_saturated(go: Path) -> Iterator[None]:
     """Turn an error in the block into FalseStart if it came before the fault, and the machine was saturated.
 
     `go` is the file in the round's folder that the run creates to release the fault.
@@ -51,7 +51,7 @@ def noticed(go: Path) -> Iterator[None]:
             raise
         waited_ns = 1000 * (waited_after_us - waited_before_us)
         share = min(1.0, waited_ns / (ended - began))
-        if share <= SATURATED:
+        if share <= SATURATED_SHARE:
             raise
         slowness = _slowness(experiment_folder=go.parents[1], began=began, ended=ended)
         raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time", slowness) from None

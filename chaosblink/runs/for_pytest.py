@@ -17,7 +17,7 @@ from chaosblink.system import text_files
 from chaosblink.system.environment import BLOCK
 from chaosblink.waiting import until
 
-PYTEST = "CHAOSBLINK_PYTEST"
+PYTEST_PID_VARIABLE = "CHAOSBLINK_PYTEST"
 """Variable of the run: the pid of the pytest that started it."""
 
 # The variable BLOCK names the shared folder. These files appear in it, in this order:
@@ -29,25 +29,25 @@ RELEASED = "released"
 """The test has left its block, so the run may undo the fault."""
 
 
-def end_with_it() -> None:
+def stop_when_pytest_dies() -> None:
     """Interrupt this process as Ctrl-C would, as soon as the pytest that started it has died."""
 
     def watch(parent: int) -> None:
         until(lambda: os.getppid() != parent, inf, "pytest ends", every=0.5)
         os.kill(os.getpid(), signal.SIGTERM)
 
-    if pid := os.environ.get(PYTEST):
-        os.environ[PYTEST] = ""  # our own children have another parent
+    if pid := os.environ.get(PYTEST_PID_VARIABLE):
+        os.environ[PYTEST_PID_VARIABLE] = ""  # our own children have another parent
         threading.Thread(target=watch, args=[int(pid)], daemon=True).start()
 
 
-def announce(round_folder: Path) -> None:
+def announce_round(round_folder: Path) -> None:
     """Tell a waiting block which round will have its fault."""
     if block := _open_block():
         text_files.write_text(block / ROUND, str(round_folder.absolute()))
 
 
-def keeps_fault(unserved: list[str]) -> bool:
+def block_needs_fault(unserved: list[str]) -> bool:
     """Return whether a test's block still needs the fault. The first call tells it which clients are `unserved`."""
     block = _open_block()
     if block is None:

@@ -24,15 +24,15 @@ from chaosblink.components import passwords
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.conformance.live import apply_rules
 from chaosblink.experiments import experiment_parts, for_platform, resolver
-from chaosblink.experiments.experiment import DEFAULT, Experiment
-from chaosblink.experiments.file_choice import usable
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments.file_choice import usable_entries
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, fault_names
-from chaosblink.instances import PlatformError, refuse
+from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.judgement.deciding.outcome_rules import BROKEN
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.file import platform_file
@@ -44,29 +44,29 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.recording.run_facts import WORDS
-from chaosblink.runs import agreement, ledger, locustfiles, preflight, rule_verdicts, run_folder, scratch
-from chaosblink.runs.run import Progress, check_options, on
+from chaosblink.runs import file_agreement, locustfiles, preflight, rule_verdicts, run_folder, scratch, scratch_ledger
+from chaosblink.runs.run import Progress, check_options, run_experiments
 from chaosblink.system import plugins
 
 AROUND_FAULT_S = 60
 """Seconds that a round is assumed to need before its fault and after the recovery."""
 
 
-def table(file: Path, everything: bool = True) -> str:
+def experiments_table(file: Path, everything: bool = True) -> str:
     """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
 
     This is `run --list`. Without `everything`, one line counts all that cannot be run. With it, each gets its reason,
     and one line counts only the experiments for components that the file lacks.
     """
     parts = platform_file.read(file)
-    target = None if parts.in_cluster else HostsTarget.of(file, usable(parts))
-    offered = resolver.offered(parts, target, complain=lambda _: None)
+    target = None if parts.in_cluster else HostsTarget.of(file, usable_entries(parts))
+    offered = resolver.all_listed(parts, target, complain=lambda _: None)
     refused = offered.refusals
     described_components = (*parts, SERVERS)
     absent_component = {
         each.name: each.component for each in offered.experiments if each.component not in described_components
     }
-    rows = {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible}
+    rows = {each.name: " ".join([each.title, *_listing_notes(each, parts)]) for each in offered.possible}
     if everything:
         rows |= {name: why for name, why in refused.items() if name not in absent_component}
     width = max(map(len, rows), default=0)
@@ -79,13 +79,13 @@ def table(file: Path, everything: bool = True) -> str:
     return "\n".join(lines)
 
 
-def _notes(chosen: Experiment, parts: Parts) -> list[str]:
-    notes = ["(default)"] if DEFAULT in chosen.tags else []
+def _listing_notes(chosen: Experiment, parts: Parts) -> list[str]:
+    notes = ["(default)"] if DEFAULT_TAG in chosen.tags else []
     if parts.in_cluster:
         from chaosblink.runs import from_job
 
-        notes += from_job.rights(chosen)
-    return [*notes, f"(not checked: {for_platform.UNCHECKED})"] if parts.managed else notes
+        notes += from_job.needed_rights_notes(chosen)
+    return [*notes, f"(not checked: {for_platform.UNCHECKED_IF_MANAGED})"] if parts.managed else notes
 
 
 def run(name: str, file: Path, options: Options, progress: Progress, earlier: Earlier, yes: bool = False) -> int:
@@ -107,12 +107,12 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         return _check_and_run(_target_in_pod(name), chosen, options, progress, earlier)
     if (system := platform.system()) != "Linux":
         raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     injects = not isinstance(chosen[0], Maintenance)
-    with _in_use(file, parts, progress, injects) as target:
+    with _prepared_target(file, parts, progress, injects) as target:
         if injects:
-            consent.obtain(target, yes, _longest_ttl(chosen), _kinds_of_fault(chosen))
-        resolver.insist(chosen, target, options)
+            consent.obtain(target, yes, _longest_ttl_s(chosen), _possible_faults(chosen))
+        resolver.raise_if_refused(chosen, target, options)
         return _check_and_run(target, chosen, options, progress, earlier)
 
 
@@ -122,7 +122,7 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     With `yes`, requests that write to the user's application are listed and sent without a question.
     """
     parts = platform_file.read(file)
-    has_incomplete_entries = len(usable(parts)) < len(parts)  # such as a pooler without its database
+    has_incomplete_entries = len(usable_entries(parts)) < len(parts)  # such as a pooler without its database
     if has_incomplete_entries:
         refuse_if_nothing_runs(file, parts, resolver.choose(Options(), parts), "tried")
     if _needs_a_job(parts):
@@ -131,11 +131,13 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
         return from_job.check(name, file, parts, progress, yes)
     if not parts.in_cluster:
         consent.to_requests(parts, state_of(file), yes)
-    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _in_use(file, parts, progress)
+    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _prepared_target(file, parts, progress)
     with in_use as target:
         default_experiments = resolver.choose(Options(), target.parts).possible
-        with scratch.renewed(target), target.hold(), passwords.tried_once():
-            preflight.tried(target, progress, _length_s(default_experiments, target.parts, rounds=1))
+        with scratch.renewing_credentials(target), target.hold(), passwords.tried_once():
+            preflight.check_platform(
+                target, progress, _worst_case_duration_s(default_experiments, target.parts, rounds=1)
+            )
             for rule in apply_rules(target):
                 if rule.status == FAIL:
                     progress(f"warning: {rule.line()}")
@@ -152,22 +154,22 @@ def rollback(name: str, file: Path) -> int:
         from chaosblink.runs import from_job
 
         return from_job.rollback(name, file, parts)
-    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _held(file, usable(parts), {})
-    with in_use as target, target.hold(), scratch.renewed(target):
+    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _locked_target(file, usable_entries(parts), {})
+    with in_use as target, target.hold(), scratch.renewing_credentials(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
-        notes = scratch.noted(target)
+        notes = scratch.notes_on_platform(target)
         with passwords.tried_once():
-            left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
-        remaining = ledger.read(target.state)
-    removed = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in remaining)
+            left = scratch.remove_noted_data(target, notes, scratch.USUAL_CLEAN_WITHIN_S)
+        remaining = scratch_ledger.read_notes(target.state)
+    removed = dict.fromkeys(f"removed {scratch.describe_data(note)}" for note in notes if note not in remaining)
     if not notes:
         click.echo("no scratch data was left")
     elif removed:
         click.echo("\n".join(removed))
     for note in remaining:
         if not note.is_on(target):
-            click.echo(f"warning: {scratch.elsewhere(note)}")
-    refuse(f"could not remove {line}" for line in left)
+            click.echo(f"warning: {scratch.other_platform_warning(note)}")
+    raise_if_any(f"could not remove {line}" for line in left)
     return 0
 
 
@@ -180,9 +182,11 @@ def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved
         return
     unsupported_modes: list[str] = []
     if not parts.in_cluster:
-        with suppress(PlatformError), _held(file, parts, {}) as target, passwords.tried_once():
-            unsupported_modes = [line for kind in parts for line in agreement.unsupported(target, kind)]
-    refuse(unsupported_modes)  # raises only if there are any
+        with suppress(PlatformError), _locked_target(file, parts, {}) as target, passwords.tried_once():
+            unsupported_modes = [
+                line for kind in parts for line in file_agreement.unsupported_mode_problems(target, kind)
+            ]
+    raise_if_any(unsupported_modes)  # raises only if there are any
     for_described_servers = [each for each in resolved.experiments if each.component in parts]
     worth_explaining = for_described_servers or resolved.experiments
     why = "; ".join(dict.fromkeys(resolved.refusals[each.name] for each in worth_explaining))
@@ -201,7 +205,7 @@ def _target_in_pod(name: str) -> FileTarget:
 
 
 @contextmanager
-def _held(file: Path, parts: Parts, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
+def _locked_target(file: Path, parts: Parts, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
     """Hold the servers of a file. Their secrets leave the state folder afterwards, even if this process is killed."""
     target = HostsTarget.of(file, parts)
     with removing_secrets(target.state, *target.secret_folders), target.in_use(files):
@@ -209,9 +213,9 @@ def _held(file: Path, parts: Parts, files: Mapping[str, bytes]) -> Iterator[Host
 
 
 @contextmanager
-def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) -> Iterator[HostsTarget]:
+def _prepared_target(file: Path, parts: Parts, progress: Progress, injects: bool = True) -> Iterator[HostsTarget]:
     """Hold the servers of a file, undo what an earlier run has left, and find every server and account."""
-    with _held(file, usable(parts, progress), locustfiles.named_in(file, parts)) as target:
+    with _locked_target(file, usable_entries(parts, progress), locustfiles.files_to_pack(file, parts)) as target:
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         Guardian(target.state, lambda: target).forget()  # drops the undone faults from the journal
@@ -221,7 +225,7 @@ def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) 
             yield target
 
 
-def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:
+def _possible_faults(chosen: list[Experiment]) -> set[str]:
     """Return the kinds of fault that the experiments may inject. A user's own code may inject any."""
     steps = [step for each in chosen for step in each.content.get("method", ()) if step.get("type") == "action"]
     providers = [step["provider"] for step in steps]
@@ -232,7 +236,7 @@ def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:
     return declared.intersection(fault_names())
 
 
-def _longest_ttl(chosen: list[Experiment]) -> float:
+def _longest_ttl_s(chosen: list[Experiment]) -> float:
     """Return the longest time to live of the experiments' faults; 0 if a variable decides one."""
     providers = [step.get("provider", {}) for each in chosen for step in each.content.get("method", ())]
     faults = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
@@ -242,7 +246,7 @@ def _longest_ttl(chosen: list[Experiment]) -> float:
         return 0
 
 
-def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int:
+def _worst_case_duration_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int:
     """Return how long the experiments last if every round uses up its bounds."""
 
     def round_s(each: Experiment) -> int:
@@ -254,7 +258,7 @@ def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int
     return sum((rounds or each.rounds) * round_s(each) for each in chosen)
 
 
-def _subject(parts: Parts) -> str:
+def _report_subject(parts: Parts) -> str:
     """Return the platform's name in the report's title: that of its store if it has only one."""
     titles = [components.KNOWN[kind].title for kind, part in parts.items() if part.entry.has_data]
     return f"your {titles[0] if len(titles) == 1 else 'platform'}"
@@ -269,27 +273,31 @@ def _check_and_run(
     """
     needs_rules = rule_verdicts.are_wanted() and not isinstance(chosen[0], Maintenance)
     parts = target.parts
-    resolved = resolver.for_servers(chosen, target)
+    resolved = resolver.expand_per_server(chosen, target)
     chosen = resolved.experiments
     place = next(iter(parts.values())).place  # how the first entry's servers are reached, such as `containers`
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
-    with scratch.renewed(target):
+    with scratch.renewing_credentials(target):
         with target.hold():
-            checked = preflight.tried(target, progress, _length_s(resolved.possible, parts, options.rounds))
-            rules = rule_verdicts.read(target, progress) if needs_rules else []
-        if options.find_load and rule_verdicts.failing(rules):  # no load could pass
-            click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing([each])))
+            checked = preflight.check_platform(
+                target, progress, _worst_case_duration_s(resolved.possible, parts, options.rounds)
+            )
+            rules = rule_verdicts.apply_until_settled(target, progress) if needs_rules else []
+        if options.find_load and rule_verdicts.failing_rule_names(rules):  # no load could pass
+            click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing_rule_names([each])))
             return BROKEN
-        target.promised = resolver.on(target, chosen, options).promises  # a second run of --confirm keeps them
+        target.promised = resolver.resolve_on_platform(
+            target, chosen, options
+        ).promises  # a second run of --confirm keeps them
         target.checked = {
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
-            WORDS: {"platform": _subject(parts)},
+            WORDS: {"platform": _report_subject(parts)},
             "versions": {kind: each.version for kind, each in checked.items()} | versions,
             "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],
         }
-        store_rules = partial(rule_verdicts.store, rules, f"chaosblink conformance {target.options}")
-        code = on(target, chosen, options, progress, earlier, afterwards=store_rules)
+        store_rules = partial(rule_verdicts.write_verdicts, rules, f"chaosblink conformance {target.options}")
+        code = run_experiments(target, chosen, options, progress, earlier, afterwards=store_rules)
         identity_server = plugins.load("paths", LOGIN_PATH).component
         if identity_server in parts:
             scratch.end_last_sessions(target, progress)

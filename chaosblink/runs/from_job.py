@@ -18,10 +18,10 @@ import click
 
 from chaosblink.experiments import resolver
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.experiments.file_choice import usable
+from chaosblink.experiments.file_choice import usable_entries
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.refusals import UnopenedCluster
-from chaosblink.experiments.variables import portable
+from chaosblink.experiments.variables import var_file_for_pod
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.hosts import consent
 from chaosblink.platforms.hosts.target import state_of
@@ -33,12 +33,12 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.recording import traits
 from chaosblink.runs import jobs, locustfiles, rule_verdicts, run_folder
 from chaosblink.runs.jobs import Progress
-from chaosblink.runs.run import brought_back
+from chaosblink.runs.run import finish_downloaded_run
 from chaosblink.system import text_files
 from chaosblink.system.terminal import is_verbose
 
 
-def rights(chosen: Experiment) -> list[str]:
+def needed_rights_notes(chosen: Experiment) -> list[str]:
     """Return a note for each further right that an experiment needs."""
     return [f"(needs allow --also {right})" for fault, right in traits.rights().items() if fault in chosen.faults]
 
@@ -62,15 +62,15 @@ def run(
     """
     from_files = [each for each in chosen if each.has_file]  # the others are generated, and the pod can do that too
     files = {each.file.name: text_files.read_text(each.file).encode() for each in from_files}
-    files |= locustfiles.named_in(file, parts)
+    files |= locustfiles.files_to_pack(file, parts)
     var_files = _packed_var_files(options)
     files |= var_files  # they may hold secrets, so they travel in the Job's Secret
     options = replace(options, var_files=tuple(str(FILES / path) for path in var_files))
 
     api = connect(name)
-    platform_options, granted = _allowed(api, parts, file)
-    resolver.insist(chosen, UnopenedCluster(parts, granted), options, f"{platform_options} --image IMAGE")
-    run_folder.check_parent()
+    platform_options, granted = _check_rights_and_pods(api, parts, file)
+    resolver.raise_if_refused(chosen, UnopenedCluster(parts, granted), options, f"{platform_options} --image IMAGE")
+    run_folder.check_can_write_runs()
 
     folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     if options.experiments:
@@ -82,25 +82,33 @@ def run(
     arguments = [f"--name={file.stem}", *options.arguments()]
     if is_verbose():
         arguments.append("--verbose")
-    job = DescribedJob(api, usable(parts, progress), arguments, repeat_with or platform_options, folder, files=files)
+    job = DescribedJob(
+        api, usable_entries(parts, progress), arguments, repeat_with or platform_options, folder, files=files
+    )
     code, folders = jobs.follow(api, job, folder, progress, amend)
-    return brought_back(code, folders, earlier)
+    return finish_downloaded_run(code, folders, earlier)
 
 
 def _packed_var_files(options: Options) -> dict[str, bytes]:
     """Return each `--var-file` by its path in the pod. Each gets a numbered folder, because two may have one name."""
     files = map(Path, options.var_files)
-    return {f"var-files/{number}/{file.name}": portable(file) for number, file in enumerate(files)}
+    return {f"var-files/{number}/{file.name}": var_file_for_pod(file) for number, file in enumerate(files)}
 
 
 def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
     """Try the file in a Job, and return the exit code."""
-    files = locustfiles.named_in(file, parts) | {GRANTED: b""}
+    files = locustfiles.files_to_pack(file, parts) | {GRANTED: b""}
     api = connect(name)
-    platform_options, _ = _allowed(api, parts, file)
+    platform_options, _ = _check_rights_and_pods(api, parts, file)
     consent.to_requests(parts, state_of(file), yes, api.cluster)
     job = DescribedJob(
-        api, usable(parts, progress), arguments=[], options=platform_options, folder="", command="check", files=files
+        api,
+        usable_entries(parts, progress),
+        arguments=[],
+        options=platform_options,
+        folder="",
+        command="check",
+        files=files,
     )
     return job.run_and_remove(click.echo)
 
@@ -114,12 +122,12 @@ def rollback(name: str, file: Path, parts: Parts) -> int:
     )  # a fault may keep the pods away, so they are not checked
     files = {GRANTED: " ".join(granted).encode()}
     job = DescribedJob(
-        api, usable(parts), arguments=[], options=platform_options, folder="", command="rollback", files=files
+        api, usable_entries(parts), arguments=[], options=platform_options, folder="", command="rollback", files=files
     )
     return job.run_and_remove(click.echo)
 
 
-def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
+def _check_rights_and_pods(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
     """Check our rights, and that the cluster has the file's pods; PlatformError otherwise.
 
     Return the options that select cluster and file, and the further rights that `allow --also` has granted.

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from statistics import fmean, median
 
-from chaosblink.history import MACHINE, Tail
+from chaosblink.history import MACHINE_EVENT, Tail
 from chaosblink.judgement.checkers.slowness import SPARE_SHARE
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
 from chaosblink.recording.clients import Client
@@ -42,7 +42,7 @@ class Headroom:
 
     def _busy(self) -> list[str]:
         """Return one reason if the cores were nearly full in the last stretch; none otherwise."""
-        samples = (line for line in self._timeline.new_lines() if line["kind"] == MACHINE)
+        samples = (line for line in self._timeline.new_lines() if line["kind"] == MACHINE_EVENT)
         self._idle.extend((line["at"], line["data"]["idle"]) for line in samples)
         while self._idle and self._idle[0][0] < time.monotonic_ns() - STRETCH_NS:
             self._idle.popleft()

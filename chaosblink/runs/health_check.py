@@ -21,18 +21,18 @@ from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.files import FINAL_READS, TIMELINE
 from chaosblink.recording.round_facts import RoundFacts
-from chaosblink.runs.watch import FailedBaseline
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.runs.service_monitor import FailedBaseline
+from chaosblink.waiting import Timeout, repeating_in_background, until
 
 Progress = Callable[[str], None]
-QUIET_S = 15.0
+FIRST_REPORT_S = 15.0
 """Seconds before the run first reports a wait."""
-AGAIN_S = 60.0
+REPORT_EVERY_S = 60.0
 """Seconds between further reports of the same wait."""
 
 
 @contextmanager
-def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -> Iterator[None]:
+def checking_health(target: Target, folder: Path, weakened: bool, progress: Progress) -> Iterator[None]:
     """Wait until every server is in service, or raise FailedBaseline. During the block, report the round's long waits.
 
     With `weakened`, the user accepts an unhealthy platform, so there is no first wait.
@@ -42,9 +42,9 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
         return
     if not weakened:
         for component in target.parts:
-            _until_healthy(target, component, progress)
+            _wait_until_healthy(target, component, progress)
     ignored_errors = (OSError, ValueError, PlatformError)
-    reporting = repeated(_Waits(target, folder, progress).tell, 1.0, *ignored_errors)
+    reporting = repeating_in_background(_LongWaitReporter(target, folder, progress).tell, 1.0, *ignored_errors)
     with reporting, after_start.attending_pods(target, folder / TIMELINE):
         yield
 
@@ -57,14 +57,14 @@ def wait_for_redundancy(target: Target, stores: Iterable[str], within: float) ->
         until(lambda: all(servers.redundant()[0] for servers in groups), within, "all is redundant", every=1)
 
 
-def not_begun(target: Target, folder: Path) -> RoundFacts:
+def not_begun_facts(target: Target, folder: Path) -> RoundFacts:
     """Return the entry for round.json that marks a round which ended before its fault, and so proves nothing."""
     timeline = folder / TIMELINE
     has_fault = timeline.exists() and any(event.kind == "fault" for event in read_events(timeline))
     return {"not_begun": True} if isinstance(target, FileTarget) and not has_fault else {}
 
 
-def not_back(target: Target, folder: Path) -> RoundFacts:
+def not_back_facts(target: Target, folder: Path) -> RoundFacts:
     """Return the key for round.json that names the victims which were not in service at the final reads."""
     if not isinstance(target, FileTarget):
         return {}
@@ -79,7 +79,7 @@ def not_back(target: Target, folder: Path) -> RoundFacts:
     return {"not_back": sorted(away)} if away else {}
 
 
-def _until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
+def _wait_until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
     servers = components.of(target, component)
     within = seconds(target.parts[component].redundant_within)
     why = ""
@@ -108,7 +108,7 @@ def _with_advice(target: FileTarget, component: str, why: str) -> str:
     return "; ".join(filter(None, (why or "it does not answer", advice, *last_output)))
 
 
-class _Waits:
+class _LongWaitReporter:
     """Follows a round's timeline, and reports a probe that is taking long."""
 
     def __init__(self, target: FileTarget, folder: Path, progress: Progress) -> None:
@@ -127,12 +127,12 @@ class _Waits:
         for event in self._timeline.new_lines():
             if event["kind"] == "mark" and "probe" in event["data"]:  # it is empty when the probe ends
                 self._probe = event["data"]["probe"]
-                self._due = time.monotonic() + QUIET_S
+                self._due = time.monotonic() + FIRST_REPORT_S
                 self._answer = {}
             elif event["kind"] == "redundant":
                 self._answer = {} if event["data"]["redundant"] else event["data"]
         if self._probe and time.monotonic() >= self._due:
-            self._due = time.monotonic() + AGAIN_S
+            self._due = time.monotonic() + REPORT_EVERY_S
             answer = self._answer
             why = f": {_with_advice(self._target, answer['component'], answer['why'])}" if answer else ""
             self._progress(f"waiting until {self._probe}{why}")

@@ -27,7 +27,7 @@ def follow(
     """
     progress(f"Job {job.name} in cluster {api.cluster}")
     try:
-        with mailbox.relayed(job.output_of, progress):
+        with mailbox.relaying_to_pod(job.output_of, progress):
             code = job.run(click.echo)
     except KeyboardInterrupt:
         with undisturbed():
@@ -40,7 +40,7 @@ def follow(
             job.remove()
             amend(downloaded)
     for place in downloaded:
-        run_folder.conclude(place)
+        run_folder.write_and_print_report(place)
     return code, downloaded
 
 

@@ -23,19 +23,19 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.files import PAGE
 from chaosblink.report import highest_load
 from chaosblink.report.highest_load import Search, Step
-from chaosblink.runs import capacity, rates, run_folder, trial
+from chaosblink.runs import capacity, rates, run_folder, trial_clients
 from chaosblink.system.limits import allowed_cores
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]
-STEPS = 4
+BISECTION_STEPS = 4
 """The loads that are tried. Four find the answer to a sixteenth of the capacity."""
 HEALS_WITHIN_S = 180.0
 """Seconds that the platform gets without load after each step."""
 ONE_EXPERIMENT = "--find-load needs one experiment with one fault: name it, as `chaosblink run --list` shows it"
 
 
-def check(options: Options, earlier: Earlier) -> None:
+def check_options(options: Options, earlier: Earlier) -> None:
     """Raise PlatformError for options that make no sense in a search."""
     others = {
         "--load": options.load,
@@ -52,21 +52,21 @@ def check(options: Options, earlier: Earlier) -> None:
         raise PlatformError(ONE_EXPERIMENT)
 
 
-def search(
+def find_highest_load(
     target: Target, chosen: list[Experiment], options: Options, progress: Progress, run: Callable[[Options, Path], int]
 ) -> int:
     """Let `run` make an ordinary run at each load, write the page, and return the exit code."""
     if len(chosen) != 1:
         raise PlatformError(ONE_EXPERIMENT)
     [experiment] = chosen
-    if why := resolver.on(target, chosen, options).refusals.get(experiment.name):
+    if why := resolver.resolve_on_platform(target, chosen, options).refusals.get(experiment.name):
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
     with target.hold():
-        capacity_per_s = capacity.measured(target, progress)
+        capacity_per_s = capacity.measure_requests_per_s(target, progress)
     result = Search(
         experiment.name, experiment.title, capacity_per_s, cores=allowed_cores(), shares_cores=_shares_cores(target)
     )
-    folder = run_folder.place(f"{target.kind}-highest-load")
+    folder = run_folder.reserve_folder(f"{target.kind}-highest-load")
     folder.mkdir(parents=True, exist_ok=True)
 
     def step(load: float) -> Step:
@@ -76,7 +76,7 @@ def search(
             progress("this is the second try, because service was not normal before the fault")
             place.rename(f"{place}-first-try")
         run(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), place)
-        return highest_load.step_of(place, load, _lasting_trouble(target, experiment, progress))
+        return highest_load.step_of(place, load, _wait_for_health(target, experiment, progress))
 
     try:
         for each in bisection(capacity_per_s, step):
@@ -84,7 +84,7 @@ def search(
         result = replace(result, finished=True)
     finally:
         click.echo(f"\n{' '.join(result.sentences())}\nreport: {highest_load.write(folder, result)}")
-        run_folder.leave_verdict("PASSED" if result.succeeded else "FAILED", folder / PAGE)
+        run_folder.write_verdict_file("PASSED" if result.succeeded else "FAILED", folder / PAGE)
     return 0 if result.succeeded else 1
 
 
@@ -93,9 +93,9 @@ def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[
     low_percent = 0.0
     high_percent = 100.0
     tried_loads = set()
-    for _ in range(STEPS):
+    for _ in range(BISECTION_STEPS):
         percent = (low_percent + high_percent) / 2
-        load = rates.share_of(capacity_per_s, percent)
+        load = rates.load_at_percent(capacity_per_s, percent)
         if load in tried_loads:  # loads are whole numbers, so a small capacity has few of them
             return
         tried_loads.add(load)
@@ -121,14 +121,14 @@ def _shares_cores(target: Target) -> bool | None:
     return None
 
 
-def _lasting_trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
+def _wait_for_health(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Wait without load until the servers are redundant and requests succeed. Return what is still wrong, or ""."""
     why = ""
 
     def is_healthy() -> bool:
         nonlocal why
         was_reported = bool(why)
-        why = _trouble(target, experiment, progress)
+        why = _health_problem(target, experiment, progress)
         if why and not was_reported:
             progress(f"waiting up to {HEALS_WITHIN_S:g} s without load: {why}")
         return not why
@@ -138,7 +138,7 @@ def _lasting_trouble(target: Target, experiment: Experiment, progress: Progress)
     return why
 
 
-def _trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
+def _health_problem(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Return why the platform is not healthy now; empty if it is."""
     hit = {experiment.component, components.store_for(experiment.component)}  # a pooler, for example, and its database
     present = {instance.component for instance in target.instances()}
@@ -146,5 +146,5 @@ def _trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
         redundancy = components.of(target, name).redundant()
         if not redundancy.ok:
             return f"{name} is not redundant: {redundancy.why}"
-    failing = trial.failing(target, progress)
+    failing = trial_clients.failing_paths(target, progress)
     return f"requests fail on {', '.join(failing)}" if failing else ""

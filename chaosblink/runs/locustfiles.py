@@ -22,12 +22,12 @@ from chaosblink.clients import locust
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
-from chaosblink.runs.streams import LOCUSTFILE
+from chaosblink.runs.background_clients import LOCUSTFILE
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.text_files import FileError
 
-TAKEN = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
+RESERVED_NAMES = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
 """The names of the run's own files in its pod."""
 ENDS_WITHIN_S = 90.0
 """Seconds after which a trial that has not ended counts as blocked."""
@@ -40,12 +40,12 @@ REMEDIES = {
 """What to do about an error of the user's code, by a text that it contains."""
 
 
-def named_in(platform: Path, parts: Parts) -> dict[str, bytes]:
-    """Return the `files` of the locustfile that a platform file names; empty if it names none."""
-    return files(platform.parent / parts.locustfile) if parts.locustfile else {}
+def files_to_pack(platform: Path, parts: Parts) -> dict[str, bytes]:
+    """Return the `with_dependencies` of the locustfile that a platform file names; empty if it names none."""
+    return with_dependencies(platform.parent / parts.locustfile) if parts.locustfile else {}
 
 
-def files(locustfile: Path) -> dict[str, bytes]:
+def with_dependencies(locustfile: Path) -> dict[str, bytes]:
     """Return the locustfile and the neighbouring modules and data files that it uses, by their names in the run's pod.
 
     Raise FileError if a module is not valid Python.
@@ -56,7 +56,7 @@ def files(locustfile: Path) -> dict[str, bytes]:
     while modules_to_scan:
         for file in _files_used_by(modules_to_scan.pop(), folder):
             name = file.relative_to(folder).as_posix()
-            if name.partition("/")[0] in TAKEN:
+            if name.partition("/")[0] in RESERVED_NAMES:
                 raise FileError(f"{file}: the run has a file of that name; rename it")
             if name not in contents:
                 contents[name] = _content(file)
@@ -82,11 +82,11 @@ def _files_used_by(source: Path, folder: Path) -> Iterator[Path]:
     for node in nodes:
         if isinstance(node, ast.Import):
             for alias in node.names:
-                candidates += _modules(folder, alias.name)
+                candidates += _module_files(folder, alias.name)
         elif isinstance(node, ast.ImportFrom) and node.level <= len(source.parents):
             start = source.parents[node.level - 1] if node.level else folder  # `level` counts the leading dots
             for alias in node.names:
-                candidates += _modules(start, f"{node.module or ''}.{alias.name}")
+                candidates += _module_files(start, f"{node.module or ''}.{alias.name}")
         elif text := _path_in(node):
             candidates += [folder / text, source.parent / text]
     for path in candidates:
@@ -95,7 +95,7 @@ def _files_used_by(source: Path, folder: Path) -> Iterator[Path]:
             yield path
 
 
-def _modules(start: Path, dotted: str) -> Iterator[Path]:
+def _module_files(start: Path, dotted: str) -> Iterator[Path]:
     """Yield the files that an import of `a.b` may read: a.py, a/__init__.py, a/b.py and a/b/__init__.py."""
     for part in filter(None, dotted.split(".")):
         start /= part
@@ -111,7 +111,7 @@ def _path_in(node: ast.AST) -> str:
     return ""
 
 
-def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
+def trial_problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
     """Try the locustfile. Return a line if it is unusable; otherwise print what the user should know.
 
     `bound_s` is the shortest outage that the run must be able to notice.
@@ -127,32 +127,32 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
         trial = json.loads(result.read_text()) if result.exists() else {}
         if "No User class found" in log.read_text(errors="replace"):
             return ["locustfile: it has no user class; add one that inherits from HttpUser"]
-    if problem := _problem(trial):
+    if problem := _why_unusable(trial):
         return [f"locustfile: {problem}"]
     progress(f"locustfile: {sum(trial['succeeded'].values())} requests succeeded")
-    for note in _notes(trial, bound_s):
+    for note in _warnings(trial, bound_s):
         progress(f"warning: locustfile: {note}")
     return []
 
 
-def _problem(trial: dict[str, Any]) -> str:
+def _why_unusable(trial: dict[str, Any]) -> str:
     """Return why a trial shows the locustfile to be unusable, or "". `trial` is empty if Locust wrote no result."""
     if trial.get("errors") and not (trial["succeeded"] and trial.get("users")):
         error = trial["errors"][0]
         return "; ".join([error, *(remedy for text, remedy in REMEDIES.items() if text in error)])
     if trial.get("failed") and not trial["succeeded"]:
-        return f"every request failed: {_only_failed(trial)}"
+        return f"every request failed: {_never_succeeded(trial)}"
     if not trial.get("users"):
         return "Locust or its users stop by themselves; they must go on until the run ends them"
     return "" if trial["succeeded"] else "it made no request that Locust counts; use self.client in a task"
 
 
-def _only_failed(trial: dict[str, Any]) -> str:
+def _never_succeeded(trial: dict[str, Any]) -> str:
     """Return the requests that never succeeded, each with its reason."""
     return names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
 
 
-def _notes(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
+def _warnings(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
     users = f"a run has {locust.USERS} users"
     if trial["shape"]:
         yield f"the load shape {trial['shape']} is ignored, because {users}"
@@ -160,7 +160,7 @@ def _notes(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
         yield f"fixed_count asks for {trial['fixed_count']} users, but {users}"
     if trial["left_out"]:
         yield f"{names(trial['left_out'])} will not run, because {users}; move the tasks into another class"
-    if failed := _only_failed(trial):
+    if failed := _never_succeeded(trial):
         yield f"these requests fail without a fault: {failed}"
     if trial["errors"]:
         yield f"a task fails without a fault: {trial['errors'][0]}"

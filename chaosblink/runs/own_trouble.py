@@ -17,18 +17,18 @@ from chaosblink.recording.files import HISTORY, JOURNAL, TIMELINE
 from chaosblink.recording.round_facts import Trouble
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.waiting import Timeout, repeating_in_background, until
 
-ROOM_WITHIN_S = 30.0
+DISK_SPACE_WITHIN_S = 30.0
 """Seconds for which the run waits until its full disk has room again."""
 _LOOK_EVERY_S = 0.2
 
 
-class OwnTrouble(PlatformError):
+class RecordingDamaged(PlatformError):
     """Our own trouble has spoilt a round's recording."""
 
 
-class Lookout:
+class RecorderWatchdog:
     """Watches one experiment's recorders and their disk, and remembers the first trouble."""
 
     def __init__(self, run: Path) -> None:
@@ -47,7 +47,7 @@ class Lookout:
     @contextmanager
     def watching_disk(self) -> Iterator[None]:
         """Keep trying the disk during the block, because it may have room again before the next `look`."""
-        with repeated(self._try_disk, _LOOK_EVERY_S):
+        with repeating_in_background(self._try_disk, _LOOK_EVERY_S):
             yield
 
     def look(self, error: BaseException | None = None) -> Trouble | None:
@@ -55,7 +55,7 @@ class Lookout:
         now = time.monotonic_ns()
         self._try_disk()
         dead = [each for each in self._recorders if each.died]
-        if self._disk_was_full or _is_full(error):  # it also kills recorders
+        if self._disk_was_full or _is_disk_full_error(error):  # it also kills recorders
             self._disk_was_full = True
             damaged = [HISTORY, JOURNAL, TIMELINE]
             why = "our own disk was full"
@@ -73,37 +73,37 @@ class Lookout:
     def check(self) -> None:
         """Raise OwnTrouble if there has been any."""
         if trouble_now := self.look():
-            raise OwnTrouble(trouble_now["why"])
+            raise RecordingDamaged(trouble_now["why"])
 
     def _try_disk(self) -> None:
-        if not has_room(self._run):
+        if not has_disk_space(self._run):
             self._disk_was_full = True
 
 
-def has_room(folder: Path) -> bool:
+def has_disk_space(folder: Path) -> bool:
     """Return whether a new block can be written to a folder. Unlike the free space, this also shows a quota."""
     try:
         with TemporaryFile(dir=folder) as file:
             file.write(bytes(8192))
     except OSError as error:
-        return not _is_full(error)
+        return not _is_disk_full_error(error)
     return True
 
 
-def wait_for_room(folder: Path) -> None:
+def wait_for_disk_space(folder: Path) -> None:
     """Wait until a folder's disk has room. If it stays full, the next write says so."""
     with suppress(Timeout):
-        until(lambda: has_room(folder), ROOM_WITHIN_S, "the disk has room", _LOOK_EVERY_S)
+        until(lambda: has_disk_space(folder), DISK_SPACE_WITHIN_S, "the disk has room", _LOOK_EVERY_S)
 
 
-def with_room(folder: Path, write: Callable[[], object]) -> None:
+def retry_if_disk_full(folder: Path, write: Callable[[], object]) -> None:
     """Call `write`, and once more after waiting for room if the folder's disk was full."""
     try:
         write()
     except (OSError, PlatformError) as error:
-        if not _is_full(error):
+        if not _is_disk_full_error(error):
             raise
-        wait_for_room(folder)
+        wait_for_disk_space(folder)
         write()
 
 
@@ -111,19 +111,19 @@ def remove_torn_lines(folder: Path) -> None:
     """Remove the lines of a round's recordings that a kill or a full disk has cut short."""
     for file in folder.glob("*.jsonl"):
         lines = file.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
-        whole_lines = [line for line in lines if _is_whole(line)]
+        whole_lines = [line for line in lines if _is_complete_line(line)]
         if len(whole_lines) < len(lines):
             text_files.write_text(file, "".join(whole_lines))
 
 
-def _is_whole(line: str) -> bool:
+def _is_complete_line(line: str) -> bool:
     with suppress(ValueError):
         return line.endswith("\n") and isinstance(json.loads(line), dict)
     return False
 
 
-def _is_full(error: BaseException | None) -> bool:
+def _is_disk_full_error(error: BaseException | None) -> bool:
     """Return whether an error, or one during which it was raised, says that a disk is full."""
     if error is None:
         return False
-    return getattr(error, "errno", None) in text_files.FULL or _is_full(error.__context__)
+    return getattr(error, "errno", None) in text_files.FULL or _is_disk_full_error(error.__context__)

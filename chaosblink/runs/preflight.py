@@ -33,15 +33,15 @@ from chaosblink.components import passwords
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.other_servers import is_other
 from chaosblink.experiments import server_groups
-from chaosblink.history import OWN_PATH, store_of
-from chaosblink.instances import Instance, PlatformError, one_line, refuse
+from chaosblink.history import USER_PATH_PREFIX, store_of
+from chaosblink.instances import Instance, PlatformError, one_line, raise_if_any
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file.path_keys import LOGIN
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import only_leader
-from chaosblink.runs import agreement, ledger, locustfiles, scratch
-from chaosblink.runs.streams import own_locustfile
+from chaosblink.runs import file_agreement, locustfiles, scratch, scratch_ledger
+from chaosblink.runs.background_clients import users_locustfile
 from chaosblink.waiting import Timeout
 
 STEADY_WITHIN_S = 20.0
@@ -66,7 +66,7 @@ HANG_UP = re.compile(r"(?i)reset by peer|closed by server|closed the connection|
 
 
 @dataclass(slots=True)
-class Checked:
+class ComponentCheck:
     """The result for one kind of server: its version and settings, and a line for each problem and warning."""
 
     servers: int = 0
@@ -82,29 +82,29 @@ class Checked:
 
 
 @passwords.tried_once()
-def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
+def check_platform(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, ComponentCheck]:
     """Check each kind of server and return the results; PlatformError with a line for each problem.
 
     Credentials must last for `run_s` seconds.
     """
-    results: dict[str, Checked] = {}
+    results: dict[str, ComponentCheck] = {}
     # Servers that elect another kind's leader come first. If they have problems, the other kind would only repeat them.
     for kind in sorted(target.parts, key=lambda kind: bool(components.KNOWN[kind].elected_by)):
         electors = results.get(components.KNOWN[kind].elected_by)
         if not (electors and electors.problems):
             results[kind] = _check_servers(target, kind, run_s)
     for kind, each in results.items():
-        for line in _lines(kind, each):
+        for line in _report_lines(kind, each):
             progress(line)
-    for note in ledger.read(target.state):
+    for note in scratch_ledger.read_notes(target.state):
         if not note.is_on(target):
-            progress(f"warning: {scratch.elsewhere(note)}")
+            progress(f"warning: {scratch.other_platform_warning(note)}")
     problems = [line for each in results.values() for line in each.problems]
-    refuse([*problems, *server_groups.unknown_names(target), *_check_application(target, progress)])
+    raise_if_any([*problems, *server_groups.unknown_names(target), *_check_application(target, progress)])
     return results
 
 
-def _lines(kind: str, checked: Checked) -> Iterator[str]:
+def _report_lines(kind: str, checked: ComponentCheck) -> Iterator[str]:
     yield from (f"removed what an earlier run had left: {data}" for data in checked.removed)
     if not checked.problems:
         line = f"{kind}: {checked.servers} in service"
@@ -119,10 +119,10 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
     yield from (f"warning: {warning}" for warning in checked.warnings)
 
 
-def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
+def _check_servers(target: FileTarget, kind: str, run_s: float) -> ComponentCheck:
     """Check one kind of server. A later check runs only if the earlier ones found no problem."""
     instances = target.instances(kind)
-    checked = Checked(servers=len(instances))
+    checked = ComponentCheck(servers=len(instances))
     servers = components.of(target, kind)
     if in_cluster(target):  # our agent injects the faults on each node
         without_agent = sorted({one.node for one in instances} - set(target.agent_addresses()))
@@ -130,14 +130,18 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             nodes = ", ".join(without_agent)
             checked.problems.append(f"{kind}: no agent is ready on {nodes}; run `chaosblink allow` again")
     try:
-        if refused := agreement.unsupported(target, kind) or list(agreement.of_addresses(target, kind)):
+        if refused := file_agreement.unsupported_mode_problems(target, kind) or list(
+            file_agreement.address_problems(target, kind)
+        ):
             checked.problems += refused
             return checked
-        troubles = agreement.troubles(target, kind, STEADY_WITHIN_S)
-        member_problems, member_warnings = ([], []) if troubles else agreement.of_members(target, kind, STEADY_WITHIN_S)
+        troubles = file_agreement.lasting_troubles(target, kind, STEADY_WITHIN_S)
+        member_problems, member_warnings = (
+            ([], []) if troubles else file_agreement.membership_problems_and_warnings(target, kind, STEADY_WITHIN_S)
+        )
         spec = workload.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
         if troubles or member_problems:
-            checked.problems += member_problems or list(_by_remedy(target, kind, troubles))
+            checked.problems += member_problems or list(_grouped_by_remedy(target, kind, troubles))
         elif kind == logins_of(spec).component:
             _check_logins(logins_of(spec), checked)
         elif stores.kind(kind):  # it is a store
@@ -147,7 +151,7 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
                 [leader] = (one for one in instances if servers.role(one) == servers.leading)
             if target.parts.managed:  # a managed service's endpoint must lead to its leader
                 only_leader(servers, leader)
-            _remove_earlier(target, kind, checked)
+            _remove_leftover_data(target, kind, checked)
             demand = Demand(run_s, seconds(target.parts[kind].back_within))
             _check_store(target, spec, leader, demand, checked)
         if not checked.problems:
@@ -158,7 +162,7 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
     return checked
 
 
-def _check_logins(logins: Logins, checked: Checked) -> None:
+def _check_logins(logins: Logins, checked: ComponentCheck) -> None:
     """Log each test user in only once, because many wrong passwords could lock the users out."""
     checked.logins = True
     problems, checked.settings = logins.try_all()
@@ -166,16 +170,16 @@ def _check_logins(logins: Logins, checked: Checked) -> None:
     checked.warnings += logins.warnings(checked.settings)
 
 
-def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:
+def _remove_leftover_data(target: FileTarget, kind: str, checked: ComponentCheck) -> None:
     """Remove the data that a killed run has left in this store."""
-    earlier = [note for note in scratch.noted(target) if note.kind == kind]
-    left = scratch.remove_noted(target, earlier, within=0)
+    earlier = [note for note in scratch.notes_on_platform(target) if note.kind == kind]
+    left = scratch.remove_noted_data(target, earlier, within=0)
     checked.warnings += [f"an earlier run has left {line}" for line in left]
-    remaining = scratch.noted(target)
-    checked.removed += dict.fromkeys(scratch.described(note) for note in earlier if note not in remaining)
+    remaining = scratch.notes_on_platform(target)
+    checked.removed += dict.fromkeys(scratch.describe_data(note) for note in earlier if note not in remaining)
 
 
-def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
+def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: ComponentCheck) -> None:
     """Check that writes are harmless to the store, and only then try one. `demand` is what the run will ask of it."""
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
@@ -188,18 +192,18 @@ def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Deman
         return
     # Note the test write beforehand, so that a later run removes it if this one is killed.
     noted = replace(spec, paths=[PathSpec(f"{name}/persistent", interval_ms=0, deadline_ms=0)])
-    ledger.add(target, noted, only=name)
+    scratch_ledger.add_notes(target, noted, only=name)
     try:
         store.check(leader)
-        _until_followed(store, leader, spec.of(kind))
+        _wait_for_followers(store, leader, spec.of(kind))
     finally:
-        notes = [note for note in ledger.notes_of(target, noted) if note.store == name]
-        left = scratch.remove_noted(target, notes, scratch.CLEAN_WITHIN_S)
-        checked.problems += [f"{kind}: could not remove {line}; {scratch.NEXT_STEP}" for line in left]
+        notes = [note for note in scratch_ledger.notes_for_clients(target, noted) if note.store == name]
+        left = scratch.remove_noted_data(target, notes, scratch.QUICK_CLEAN_WITHIN_S)
+        checked.problems += [f"{kind}: could not remove {line}; {scratch.RETRY_ADVICE}" for line in left]
     checked.version, checked.settings = store.version(leader), store.settings(leader)
 
 
-def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> None:
+def _wait_for_followers(store: Store, leader: Instance, servers: list[Instance]) -> None:
     """Wait until every follower has the leader's last write; PlatformError otherwise."""
     position = store.position(leader)
     for follower in (each for each in servers if each.name != leader.name):
@@ -210,11 +214,11 @@ def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> 
             raise PlatformError(f"{follower.name} receives no new writes: {timeout}; {step}") from None
 
 
-def _by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[str]:
+def _grouped_by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[str]:
     """Yield one line for all servers that need the same remedy, and one for each server without a remedy."""
     by_remedy = defaultdict(list)
     for line in troubles:
-        by_remedy[remedy(target, kind, line)].append(line)
+        by_remedy[remedy_for(target, kind, line)].append(line)
     yield from (f"{kind}: {line}" for line in by_remedy.pop("", ()))
     for step, (first, *others) in by_remedy.items():
         more = f", and {len(others)} more" if others else ""
@@ -225,11 +229,11 @@ def _error_line(target: FileTarget, kind: str, error: Exception) -> str:
     if isinstance(error, PlatformError):
         return str(error) if str(error).startswith(kind) else f"{kind}: {error}"
     text = one_line(error)
-    step = remedy(target, kind, f"{text} {type(error).__name__}")
+    step = remedy_for(target, kind, f"{text} {type(error).__name__}")
     return f"{kind}: {text}; {step}" if step else f"{kind}: {text}"
 
 
-def remedy(target: Target, kind: str, error_text: str) -> str:
+def remedy_for(target: Target, kind: str, error_text: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
     product_advice = components.KNOWN[kind].advice()
     place_advice = target.advice  # it depends on where the servers run: containers, machines or a cluster
@@ -265,18 +269,18 @@ def _check_application(target: FileTarget, progress: Callable[[str], None]) -> l
     if target.parts.paths:
         spec = workload.clients(target, "check", target.state, [])
         for path in workload.own_paths(spec):
-            name = f"paths.{store_of(path.path).removeprefix(OWN_PATH)}"
-            if problem := asyncio.run(_path(spec, path, target.advice)):
+            name = f"paths.{store_of(path.path).removeprefix(USER_PATH_PREFIX)}"
+            if problem := asyncio.run(_user_request_problem(spec, path, target.advice)):
                 problems.append(f"{name}: {problem}")
             else:
                 progress(f"{name}: answers as expected")
-    if locustfile := own_locustfile():
+    if locustfile := users_locustfile():
         outage_bounds_s = [seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)]
-        problems += locustfiles.problems(locustfile, min(outage_bounds_s, default=30), progress)
+        problems += locustfiles.trial_problems(locustfile, min(outage_bounds_s, default=30), progress)
     return problems
 
 
-async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
+async def _send_with_retries(client: HttpPath, attempt: Attempt) -> None:
     """Send the request, and repeat it after a few answers with status 5xx."""
     for retries_left in reversed(range(STALE_CONNECTIONS + 1)):
         try:
@@ -290,13 +294,13 @@ async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
     return None
 
 
-async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
+async def _user_request_problem(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
     """Send one request of the user's application, and return what is wrong; empty if nothing is."""
     client = HttpPath(spec, path)
     for _ in range(2):  # one slow answer decides nothing
         attempt = Attempt("check", due=0, start=0, deadline_s=path.deadline_ms / 1000)
         try:
-            await _past_stale_connections(client, attempt)
+            await _send_with_retries(client, attempt)
         except TimeoutError:
             continue
         except Refused:

@@ -32,11 +32,13 @@ _FRESH_S = 6.0
 """Seconds for which a round's last reading also serves the next round, whose writers may take half of them to start."""
 
 
-def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:
+def read_before_fault(
+    target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]
+) -> Reading:
     """Return the first reading, and warn of the rules that fail before the run's first fault."""
-    latest = _read(target, stores, before=[], reused=_just_read(folder.parent))
+    latest = _take_reading(target, stores, before=[], reused=_reusable_results(folder.parent))
     if any(each.status == UNKNOWN for each in latest.rules):  # a server did not answer, so try once more
-        latest = _read(target, stores, before=[])
+        latest = _take_reading(target, stores, before=[])
     run = folder.parents[1]
     is_first_round = not any(run.glob(f"{ROUND_FOLDERS}/{READINESS}"))
     if is_first_round:
@@ -46,15 +48,15 @@ def before_fault(target: Target, stores: Collection[str], folder: Path, progress
     return latest
 
 
-def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
+def record_after_recovery(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
     """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
-    unsettled = _unsettled(target, folder)
+    unsettled = _degraded_components(target, folder)
     deletes_data = bool(run_facts.read_as_stored(folder.parents[1]).get("options", {}).get("deletes_data"))
     latest = Readiness()
 
     def settled() -> bool:
         nonlocal latest
-        after = _read(target, stores=before.sizes, before=before.rules)
+        after = _take_reading(target, stores=before.sizes, before=before.rules)
         latest = Readiness(before, after, unsettled, deletes_data)
         return not (broken_rules(latest) or rules_in_doubt(latest))
 
@@ -66,7 +68,7 @@ def record(target: Target, before: Reading, folder: Path, progress: Callable[[st
     readiness.write(folder, latest)
 
 
-def _just_read(experiment: Path) -> list[RuleResult] | None:
+def _reusable_results(experiment: Path) -> list[RuleResult] | None:
     """Return the rules' results from a round that has just ended, if its fault changed none of them.
 
     Reading them again would take another burst of logins, which slows a small platform.
@@ -78,7 +80,7 @@ def _just_read(experiment: Path) -> list[RuleResult] | None:
     return None
 
 
-def _read(
+def _take_reading(
     target: Target, stores: Collection[str], before: list[RuleResult], reused: list[RuleResult] | None = None
 ) -> Reading:
     """Take a reading. `before` are the rules' results before the fault. With `reused` results, only sizes are read."""
@@ -100,7 +102,7 @@ def size_of(target: Target, store: str) -> Size | None:
     return None
 
 
-def _unsettled(target: Target, folder: Path) -> list[str]:
+def _degraded_components(target: Target, folder: Path) -> list[str]:
     """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
     events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
     last_answers = {data["component"]: data["redundant"] for data in events}

@@ -16,14 +16,16 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Tail
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.waiting import Timeout, repeating_in_background, until
 
 EVERY_S = 0.5
 """Seconds between two questions to the servers."""
 
 
 @contextmanager
-def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable[..., None]) -> Iterator[None]:
+def recording_redundancy(
+    target: Target, experiment: Experiment, timeline: Path, mark: Callable[..., None]
+) -> Iterator[None]:
     """Note when the component is redundant after each fault of the block. Then wait for that, or for the limit.
 
     `mark(kind, **data)` adds an event to the timeline.
@@ -35,8 +37,10 @@ def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable
         return
     settings = methods.Description(target.parts.content).settings(component, experiment.name)
     within = settings.redundant_within
-    rejoin = _Rejoin(components.of(target, component), Tail(timeline), mark)
-    with repeated(rejoin.look, EVERY_S, Exception, ends_within=within):  # client libraries raise their own types
+    rejoin = _RedundancyPoller(components.of(target, component), Tail(timeline), mark)
+    with repeating_in_background(
+        rejoin.look, EVERY_S, Exception, ends_within=within
+    ):  # client libraries raise their own types
         yield
 
     def is_over() -> bool:
@@ -44,10 +48,10 @@ def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable
         return not rejoin.is_due
 
     with suppress(Timeout):
-        until(is_over, within + methods.LATE_S, f"{component} is redundant", every=EVERY_S)
+        until(is_over, within + methods.REDUNDANCY_GRACE_S, f"{component} is redundant", every=EVERY_S)
 
 
-class _Rejoin:
+class _RedundancyPoller:
     """Asks the servers from the end of a fault until they are redundant."""
 
     def __init__(self, servers: components.Server, timeline: Tail, mark: Callable[..., None]) -> None:

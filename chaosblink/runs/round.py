@@ -20,11 +20,11 @@ from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import GO_FILE
 from chaosblink.report.console import RoundLine
-from chaosblink.runs import evidence, false_start, health_check, ledger, scratch
-from chaosblink.runs.own_trouble import Lookout, remove_torn_lines, wait_for_room
+from chaosblink.runs import evidence, false_start, health_check, scratch, scratch_ledger
+from chaosblink.runs.background_clients import BackgroundClients, LoginHandover
+from chaosblink.runs.own_trouble import RecorderWatchdog, remove_torn_lines, wait_for_disk_space
 from chaosblink.runs.rates import Rates
-from chaosblink.runs.round_steps import RoundUnderWay
-from chaosblink.runs.streams import Interlude, Streams
+from chaosblink.runs.round_steps import RoundAttempt
 
 
 def run_rounds(
@@ -34,7 +34,7 @@ def run_rounds(
     planned: list[PlannedRound],
     weakened: bool,
     progress: Callable[[str], None],
-    interlude: Interlude | None = None,
+    interlude: LoginHandover | None = None,
     rates: Rates | None = None,
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
@@ -52,32 +52,38 @@ def run_rounds(
     needs_preparation = prepare()  # this call prepares the first round
     if needs_preparation and interlude:
         interlude.end()  # the preparation may interrupt logins on purpose
-    streams = Streams(target, run, experiment, interlude, rates)
+    streams = BackgroundClients(target, run, experiment, interlude, rates)
     first = planned[0]
     folders = [run / each.folder for each in planned]
-    with scratch.removed(target, streams, progress) as specs_to_clean_up, ExitStack() as running:
+    with scratch.cleaning_up_afterwards(target, streams, progress) as specs_to_clean_up, ExitStack() as running:
         # These two run after the streams have ended and added their lines to the rounds' files.
-        running.callback(evidence.seal, folders)
-        running.callback(evidence.write_events, folders)
-        with _restarted_after_trouble(streams.lookout, run, first), false_start.noticed(folders[0] / GO_FILE):
+        running.callback(evidence.redact_and_seal, folders)
+        running.callback(evidence.write_event_logs, folders)
+        with (
+            _false_start_if_recording_fails(streams.lookout, run, first),
+            false_start.raising_if_cpu_saturated(folders[0] / GO_FILE),
+        ):
             running.enter_context(streams)
         for current, folder in zip(planned, folders, strict=True):
             progress(_announcement(current, planned[-1].round, experiment))
-            with _restarted_after_trouble(streams.lookout, run, current):
+            with _false_start_if_recording_fails(streams.lookout, run, current):
                 if needs_preparation and current is not first:
                     streams.outside_rounds(prepare)
                 if experiment.storm_s:
-                    progress(storm_plan.described(target, current.seed, experiment.storm_s, current.command))
-                with health_check.attended(target, folder, weakened, progress), false_start.noticed(folder / GO_FILE):
-                    under_way = RoundUnderWay(target, run, experiment, current, streams, progress)
-                    ledger.add(target, under_way.clients.spec)
+                    progress(storm_plan.plan_text(target, current.seed, experiment.storm_s, current.command))
+                with (
+                    health_check.checking_health(target, folder, weakened, progress),
+                    false_start.raising_if_cpu_saturated(folder / GO_FILE),
+                ):
+                    under_way = RoundAttempt(target, run, experiment, current, streams, progress)
+                    scratch_ledger.add_notes(target, under_way.clients.spec)
                     specs_to_clean_up.append(under_way.clients.spec)
                     under_way.run(weakened)
         streams.until_recovered()
 
 
 @contextmanager
-def _restarted_after_trouble(lookout: Lookout, run: Path, current: PlannedRound) -> Iterator[None]:
+def _false_start_if_recording_fails(lookout: RecorderWatchdog, run: Path, current: PlannedRound) -> Iterator[None]:
     """Turn an error before the round's fault into FalseStart if we had trouble of our own."""
     try:
         yield
@@ -85,7 +91,7 @@ def _restarted_after_trouble(lookout: Lookout, run: Path, current: PlannedRound)
         fault_was_released = (run / current.folder / GO_FILE).exists()
         if fault_was_released or not (trouble := lookout.look(error)):
             raise
-        wait_for_room(run)
+        wait_for_disk_space(run)
         remove_torn_lines(run / current.folder)
         raise false_start.FalseStart(trouble["why"]) from None
 

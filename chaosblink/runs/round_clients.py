@@ -18,12 +18,12 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.experiments import storm_plan
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
-from chaosblink.history import OWN_LOAD
+from chaosblink.history import USER_LOCUSTFILE_PATH
 from chaosblink.instances import one_line
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import LOGS, WORKLOAD
 from chaosblink.recording.round_facts import PathFacts, RoundFacts
-from chaosblink.runs.streams import Streams, own_locustfile
+from chaosblink.runs.background_clients import BackgroundClients, users_locustfile
 from chaosblink.system.child_process import ChildProcess
 
 
@@ -48,7 +48,9 @@ class RoundClients:
         return stores.written_to(self.spec)
 
 
-def choose(target: Target, run: Path, experiment: Experiment, planned: PlannedRound, streams: Streams) -> RoundClients:
+def choose(
+    target: Target, run: Path, experiment: Experiment, planned: PlannedRound, streams: BackgroundClients
+) -> RoundClients:
     """Return the writers for a round, at the run's rates."""
     restarts = "-again" * len(planned.false_starts)  # each start of a round writes under its own id
     run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
@@ -71,7 +73,7 @@ def choose(target: Target, run: Path, experiment: Experiment, planned: PlannedRo
     return RoundClients(replace(spec, paths=focus + bystanders + patient), focus, bystanders, patient)
 
 
-def facts(clients: RoundClients, streams: Streams) -> RoundFacts:
+def client_facts(clients: RoundClients, streams: BackgroundClients) -> RoundFacts:
     """Return the keys of round.json that describe these writers, and the clients that span all rounds."""
     rates = streams.rates
     return RoundFacts(
@@ -86,11 +88,15 @@ def facts(clients: RoundClients, streams: Streams) -> RoundFacts:
     )
 
 
-def _path_facts(clients: RoundClients, streams: Streams) -> dict[str, PathFacts]:
+def _path_facts(clients: RoundClients, streams: BackgroundClients) -> dict[str, PathFacts]:
     """Return the interval and the deadlines of each timed path, including the logins and the user's locustfile."""
     in_focus = {path.path for path in clients.focus} or {"login"}  # without a path in focus, logins time the outage
     logins = streams.rates.applied(workload.login_paths(clients.spec))
-    own_load = [PathSpec(OWN_LOAD, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE)] if own_locustfile() else []
+    own_load = (
+        [PathSpec(USER_LOCUSTFILE_PATH, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE)]
+        if users_locustfile()
+        else []
+    )
     return {
         path.path: PathFacts(
             interval_ms=path.interval_ms,

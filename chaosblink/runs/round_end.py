@@ -21,9 +21,9 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import Spec
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
-from chaosblink.history import FinalRead, Operation, WallClock, read_events, read_operations, write_lines
+from chaosblink.history import FinalRead, Operation, WallClock, append_records, read_events, read_operations
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.maintenance import sight
+from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import Target
 from chaosblink.recording import round_facts
 from chaosblink.recording.files import FINAL_READS, HISTORY, LOGS, PATIENT, STOCK_READS, TIMELINE
@@ -31,11 +31,11 @@ from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.stock_writes import merged
 from chaosblink.recording.unseen import without_bypasses
 from chaosblink.runs import evidence
-from chaosblink.runs.own_trouble import with_room
-from chaosblink.runs.streams import Streams
+from chaosblink.runs.background_clients import BackgroundClients
+from chaosblink.runs.own_trouble import retry_if_disk_full
 
 
-def read_stores(folder: Path, spec: Spec, streams: Streams, facts: RoundFacts, t0: int) -> None:
+def record_final_reads(folder: Path, spec: Spec, streams: BackgroundClients, facts: RoundFacts, t0: int) -> None:
     """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
     reads = read_all(spec)
     written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT)
@@ -45,11 +45,11 @@ def read_stores(folder: Path, spec: Spec, streams: Streams, facts: RoundFacts, t
     if unseen:
         written = without_bypasses(written, unseen, t0)
         before_fault = [op for op in written if op.end < t0]
-        reads = [sight.doubted(read, unseen, before_fault) for read in reads]
-    write_lines(folder / FINAL_READS, reads)
+        reads = [unseen_stores.incomplete_if_inconclusive(read, unseen, before_fault) for read in reads]
+    append_records(folder / FINAL_READS, reads)
 
     stock_writes, stock_reads = streams.read_stock_writes(reads, spec.instances if unseen else None)
-    write_lines(folder / STOCK_READS, stock_reads)
+    append_records(folder / STOCK_READS, stock_reads)
     round_began = min((op.start for op in written), default=0)
     stock_writes = [op for op in stock_writes if op.start > round_began]
     _list_lost_writes(folder, written + stock_writes, merged(reads, stock_reads, stock_writes))
@@ -61,7 +61,7 @@ def _list_lost_writes(folder: Path, written: list[Operation], reads: list[FinalR
     by_server = [result for store in store_names for result in durability(written, reads, store)]
     if lost := {result.instance: result.lost for result in by_server if result.lost}:
         clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
-        evidence.write_lost(folder, written, lost, clock)
+        evidence.write_lost_writes(folder, written, lost, clock)
 
 
 def copy_logs(target: Target, folder: Path, starts: Mapping[str, float]) -> None:
@@ -72,7 +72,7 @@ def copy_logs(target: Target, folder: Path, starts: Mapping[str, float]) -> None
                 file.write(text)
 
 
-def outcome(folder: Path, component: str, t0: int) -> RoundFacts:
+def fault_outcome_facts(folder: Path, component: str, t0: int) -> RoundFacts:
     """Return the victims, the time from `t0` (ns) until the component was redundant again, and what the fault left."""
     events = read_events(folder / TIMELINE)
     faults = [event.data for event in events if event.kind == "fault"]
@@ -87,11 +87,11 @@ def outcome(folder: Path, component: str, t0: int) -> RoundFacts:
     }
 
 
-def write_round(
+def write_round_facts(
     run: Path, planned: PlannedRound, experiment: Experiment, result: RoundFacts | None = None, **more: Any
 ) -> None:
     """Write round.json: what was planned, the result, and `more` keys. If the disk is full, wait for room once."""
     # `led` is the store whose leader matters. For a pooler, for example, it is the database behind it.
     hit = {"component": experiment.component, "led": components.store_for(experiment.component)}
     facts = cast(RoundFacts, {**asdict(planned), **hit, **(result or {}), **more})
-    with_room(run, partial(round_facts.write, run / planned.folder, facts))
+    retry_if_disk_full(run, partial(round_facts.write, run / planned.folder, facts))

@@ -22,7 +22,7 @@ from typing import Any
 import psutil
 
 from chaosblink import components
-from chaosblink.activities import detects_in_s
+from chaosblink.activities import failure_detection_s
 from chaosblink.clients import extras
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
@@ -30,35 +30,35 @@ from chaosblink.experiments import watched_maintenance
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_points import SinglePointExperiment
-from chaosblink.history import STATES, Event, Tail, read_events, read_operations, write_lines
+from chaosblink.history import SERVER_STATES_EVENT, Event, Tail, append_records, read_events, read_operations
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import TO_USER, awaited
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.relapses import WATCH_S
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.maintenance import sight
+from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.file.method_settings import Settings
 from chaosblink.recording import round_rules
 from chaosblink.recording.files import GO_FILE, HISTORY, JOURNAL, LOGS, SESSIONS, TIMELINE
 from chaosblink.recording.round_facts import Trouble
 from chaosblink.runs import evidence, health_check, readiness, rejoining, round_clients, round_end, round_toolkit
-from chaosblink.runs.hold import Hold, longest_bound_s, timed_from_its_end
-from chaosblink.runs.own_trouble import OwnTrouble, remove_torn_lines, wait_for_room, with_room
+from chaosblink.runs.background_clients import SETTLES_WITHIN_S, BackgroundClients
+from chaosblink.runs.fault_hold import FaultHold, is_timed_from_fault_end, longest_bound_s
+from chaosblink.runs.own_trouble import RecordingDamaged, remove_torn_lines, retry_if_disk_full, wait_for_disk_space
 from chaosblink.runs.round_toolkit import FaultTimes
-from chaosblink.runs.streams import SETTLES_WITHIN, Streams
-from chaosblink.runs.watch import FailedBaseline, remaining_troubles
+from chaosblink.runs.service_monitor import FailedBaseline, wait_until_no_troubles
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, until
 
-EXPERIMENT_WITHIN = 600.0
+EXPERIMENT_WITHIN_S = 600.0
 """Seconds for one run of an experiment's file. A long experiment gets twice its own estimate instead."""
-ENDED_WITHIN = 60.0
+ROLLBACKS_WITHIN_S = 60.0
 """Seconds for the toolkit's rollbacks after we stop it."""
 
 
-class RoundUnderWay:
+class RoundAttempt:
     """One attempt at a planned round. `progress` prints a line for the user."""
 
     def __init__(
@@ -67,7 +67,7 @@ class RoundUnderWay:
         run: Path,
         experiment: Experiment,
         planned: PlannedRound,
-        streams: Streams,
+        streams: BackgroundClients,
         progress: Callable[[str], None],
     ) -> None:
         self._target = target
@@ -86,7 +86,7 @@ class RoundUnderWay:
         self.clients = round_clients.choose(target, run, experiment, planned, streams)
         self._logins = logins_of(self.clients.spec)
         self._settles_within = max(streams.settles_within(self.clients.timed), experiment.back_within_s)
-        self._facts = round_clients.facts(self.clients, streams)
+        self._facts = round_clients.client_facts(self.clients, streams)
         self._facts |= {"machine_watched": True, "rules": round_rules.CURRENT}
 
         # The hold keeps the fault in place until the clients are served again, or the accepted outage has passed.
@@ -94,7 +94,7 @@ class RoundUnderWay:
         promised_s = longest_bound_s(run, experiment.name, target.kind)
         bound_s = promised_s or experiment.back_within_s or Settings().back_within
         patience_s = experiment.patience_s if isinstance(experiment, SinglePointExperiment) else None
-        self._hold = Hold(self._folder, streams.watch, bound_s, slowest_ms, patience_s)
+        self._hold = FaultHold(self._folder, streams.watch, bound_s, slowest_ms, patience_s)
 
     def run(self, weakened: bool) -> None:
         """Run the round, and record it in its folder. Raise OwnTrouble if our own trouble has spoilt the recording."""
@@ -109,7 +109,7 @@ class RoundUnderWay:
             if not fault_was_released or not (trouble := self._lookout.look(error)):
                 raise
             self._salvage(trouble)
-            raise OwnTrouble(trouble["why"]) from None
+            raise RecordingDamaged(trouble["why"]) from None
 
     def _take_steps(self, weakened: bool) -> None:
         paths = [each.path for each in self.clients.timed]
@@ -117,8 +117,10 @@ class RoundUnderWay:
             # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
             with suppress(Timeout):  # `_reach_baseline` reports writers that never succeed
                 until(lambda: all(map(writers.succeeded, paths)), 3, "the writers work", every=0.1)
-            self._rules_before = readiness.before_fault(self._target, self.clients.stores, self._folder, self._progress)
-            rejoin = rejoining.timed(self._target, self._experiment, self._folder / TIMELINE, self._mark)
+            self._rules_before = readiness.read_before_fault(
+                self._target, self.clients.stores, self._folder, self._progress
+            )
+            rejoin = rejoining.recording_redundancy(self._target, self._experiment, self._folder / TIMELINE, self._mark)
             with rejoin, self._start_toolkit(weakened) as toolkit:
                 self._reach_baseline(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
@@ -128,7 +130,7 @@ class RoundUnderWay:
         self._lookout.check()
         self._read_servers()
         self._lookout.check()
-        round_end.write_round(self._run, self._planned, self._experiment, self._facts)
+        round_end.write_round_facts(self._run, self._planned, self._experiment, self._facts)
         self._compare_rules()
 
     def _start_writers(self) -> ChildProcess:
@@ -149,13 +151,13 @@ class RoundUnderWay:
         self._wait_for_successes(writers, self.clients.timed)
         toolkit_is_waiting = awaited(self._go)  # the toolkit creates this file once its hypothesis holds
         steady = "the Chaos Toolkit finds the steady state"
-        until(lambda: toolkit.ended or toolkit_is_waiting.exists(), SETTLES_WITHIN, steady, every=0.2)
-        round_toolkit.check_waiting(toolkit)
+        until(lambda: toolkit.ended or toolkit_is_waiting.exists(), SETTLES_WITHIN_S, steady, every=0.2)
+        round_toolkit.raise_if_ended(toolkit)
         self._wait_for_successes(writers, self.clients.patient)
         with suppress(FailedBaseline) if weakened else nullcontext():
             if unmet := self._streams.until_ready(writers, self._settles_within):
                 self._tell(f"injecting the fault after a wait of {self._settles_within:g} s, although {names(unmet)}")
-        round_toolkit.check_waiting(toolkit)
+        round_toolkit.raise_if_ended(toolkit)
         self._mark("baseline", event="reached")
         time.sleep(self._planned.delay_ms / 1000)  # so that faults do not fall in step with periodic checks
         self._lookout.check()
@@ -174,7 +176,7 @@ class RoundUnderWay:
         """Return the timeouts of the store's failover, with which the report explains an outage."""
         try:
             servers = components.of(self._target, components.store_for(self._experiment.component))
-            is_managed_service = servers.service.has(ENDPOINT)
+            is_managed_service = servers.service.has(MANAGED_ENDPOINT)
             return [] if is_managed_service else [asdict(wait) for wait in servers.waits()]
         except Exception as error:  # client libraries raise their own types
             self._mark("mark", text=f"the failover's settings could not be read ({type(error).__name__})")
@@ -203,7 +205,7 @@ class RoundUnderWay:
 
     def _inject(self, toolkit: ChildProcess) -> FaultTimes:
         """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
-        within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
+        within = max(EXPERIMENT_WITHIN_S, 2.0 * self._experiment.seconds)
         timeline = Tail(self._folder / TIMELINE)
 
         def is_over() -> bool:
@@ -222,7 +224,7 @@ class RoundUnderWay:
             until(is_over, within, "the experiment is over", every=0.2)
         except Timeout:
             self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
-        toolkit.stop(ENDED_WITHIN)
+        toolkit.stop(ROLLBACKS_WITHIN_S)
         self._lookout.check()
         return round_toolkit.fault_times(self._folder)
 
@@ -233,7 +235,7 @@ class RoundUnderWay:
         before = self._facts.get("unseen", {})
         # A new look may time out, so a store that had moved stays on the list.
         moved = {name: store for name, store in before.items() if "moved_to" in store}
-        unseen = moved | sight.look(self._target)
+        unseen = moved | unseen_stores.find_unseen_stores(self._target)
         for name, store in unseen.items():
             if store != before.get(name):
                 self._progress(f"warning: {store['why']}")
@@ -245,7 +247,7 @@ class RoundUnderWay:
     def _wait_for_recovery(self, fault: FaultTimes) -> None:
         """Wait until every client is served as before the fault."""
         watch = self._streams.watch
-        if timed_from_its_end(self._run, self._experiment.name):
+        if is_timed_from_fault_end(self._run, self._experiment.name):
             recovery_counts_from = time.monotonic_ns()
         else:
             recovery_counts_from = self._hold.ended or fault.bitten
@@ -265,7 +267,9 @@ class RoundUnderWay:
     def _wait_for_normal_service(self) -> list[str]:
         """Wait for normal service, and return what is still wrong with the clients when the time is up."""
         watch = self._streams.watch
-        troubles = remaining_troubles(lambda: [] if self._lookout.look() else watch.troubles(), self._settles_within)
+        troubles = wait_until_no_troubles(
+            lambda: [] if self._lookout.look() else watch.troubles(), self._settles_within
+        )
         self._lookout.check()
         return troubles
 
@@ -290,31 +294,36 @@ class RoundUnderWay:
         """Read what every server has stored, and what it has logged since the round began."""
         self._progress("  reading every store on every server")
         component = self._experiment.component
-        instances = sight.to_read(self._target.instances(), self._facts.get("unseen", {}))  # a pod may be new
+        instances = unseen_stores.servers_to_read(
+            self._target.instances(), self._facts.get("unseen", {})
+        )  # a pod may be new
         spec = replace(self.clients.spec, instances=instances)
         session_uses, login_facts = self._logins.use_sessions()  # do the sessions from before the fault still work?
         self._facts["logins"] = login_facts
-        write_lines(self._folder / SESSIONS, session_uses)
+        append_records(self._folder / SESSIONS, session_uses)
         self._extras.record(self._experiment.name, component, spec, self._began.timestamp())
         hit_at = round_toolkit.fault_times(self._folder).bitten
-        round_end.read_stores(self._folder, spec, self._streams, self._facts, hit_at)
+        round_end.record_final_reads(self._folder, spec, self._streams, self._facts, hit_at)
         round_end.copy_logs(self._target, self._folder, self._log_ends)
-        if detects_s := detects_in_s(self._folder, component):
+        if detects_s := failure_detection_s(self._folder, component):
             self._facts["detects_in_ms"] = 1000 * detects_s
-        self._facts |= health_check.not_back(self._target, self._folder)
-        self._facts |= round_end.outcome(self._folder, component, hit_at)
+        self._facts |= health_check.not_back_facts(self._target, self._folder)
+        self._facts |= round_end.fault_outcome_facts(self._folder, component, hit_at)
         self._stores_were_read = True
 
     def _compare_rules(self) -> None:
         """Read the conformance rules again, and store their results beside those from before the fault."""
-        with_room(self._run, partial(readiness.record, self._target, self._rules_before, self._folder, self._progress))
+        retry_if_disk_full(
+            self._run,
+            partial(readiness.record_after_recovery, self._target, self._rules_before, self._folder, self._progress),
+        )
 
     def _salvage(self, trouble: Trouble) -> None:
         """Undo the fault and read the stores in spite of our own trouble, so that it hides no lost write."""
         self._progress(f"{self._planned.experiment}: in round {self._planned.round}, {trouble['why']}")
         self._streams.spoilt(self._folder, self._released_at)
         self._facts["own_trouble"] = trouble
-        wait_for_room(self._run)
+        wait_for_disk_space(self._run)
         remove_torn_lines(self._folder)
         try:
             for undone in rollback(self._target):  # the toolkit may have died
@@ -327,12 +336,12 @@ class RoundUnderWay:
                     self._read_servers()
                 self._compare_rules()
         finally:
-            round_end.write_round(self._run, self._planned, self._experiment, self._facts)
+            round_end.write_round_facts(self._run, self._planned, self._experiment, self._facts)
 
     # The timeline
 
     def _note_states(self, under_fault: bool) -> None:
-        self._mark(STATES, under_fault=under_fault, **evidence.states(self._target))
+        self._mark(SERVER_STATES_EVENT, under_fault=under_fault, **evidence.ask_server_states(self._target))
 
     def _tell(self, message: str) -> None:
         """Print a message, and record it in the timeline."""
@@ -340,4 +349,4 @@ class RoundUnderWay:
         self._progress(f"  {message}")
 
     def _mark(self, kind: str, **data: Any) -> None:
-        write_lines(self._folder / TIMELINE, [Event(time.monotonic_ns(), kind, data)])
+        append_records(self._folder / TIMELINE, [Event(time.monotonic_ns(), kind, data)])

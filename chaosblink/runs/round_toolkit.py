@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.experiments.experiment_environment import for_commands
+from chaosblink.experiments.experiment_environment import carrier_variables
 from chaosblink.experiments.plan import PlannedRound
-from chaosblink.history import NOTHING_DONE, read_events
+from chaosblink.history import NOTHING_DONE_PREFIX, read_events
 from chaosblink.injection.journal import GO
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import EXPERIMENT, GO_FILE, JOURNAL, LOGS, TIMELINE
@@ -37,7 +37,7 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
     With `weakened`, the steady state is not checked before the fault. The checkers judge a deviation from it.
     """
     environment = {
-        **for_commands(),  # variables of the user's shell, for the experiment's own commands
+        **carrier_variables(),  # variables of the user's shell, for the experiment's own commands
         GO: str(folder / GO_FILE),
         "CHAOSBLINK_PLATFORM": platform,
         "CHAOSBLINK_ROUND": str(folder),
@@ -53,11 +53,11 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
     return ChildProcess("chaos toolkit", command, folder / LOGS / _OUTPUT, environment, may_exit=True)
 
 
-def check_waiting(toolkit: ChildProcess) -> None:
+def raise_if_ended(toolkit: ChildProcess) -> None:
     """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
     if toolkit.ended:
         error = what_went_wrong(toolkit.log.read_text(errors="replace"))
-        reason = error.rpartition(NOTHING_DONE)[2]  # our own message below already says that nothing was done
+        reason = error.rpartition(NOTHING_DONE_PREFIX)[2]  # our own message below already says that nothing was done
         raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
 
 

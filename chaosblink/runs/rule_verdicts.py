@@ -1,7 +1,8 @@
 """Makes a verdict of each conformance rule, so that a broken rule fails a run like a broken promise.
 
 A rule checks the servers' live settings without a fault, for example that replication is synchronous. A verdict is one
-line of the report. A run with a platform file calls `read` before its first fault, and `store` after its last.
+line of the report. A run with a platform file calls `apply_until_settled` before its first fault, and `write_verdicts`
+after its last.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from chaosblink.recording import verdicts
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
-from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN_S = 15.0
@@ -30,44 +31,44 @@ _WORDS: dict[str, Judgement] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
 
 def are_wanted() -> bool:
     """Return whether this run applies the rules."""
-    if PYTEST in os.environ:  # a test has started it, and makes its own assertions
+    if PYTEST_PID_VARIABLE in os.environ:  # a test has started it, and makes its own assertions
         return False
     job_was_told_not_to = in_pod() and (MOUNTED / "values" / WITHOUT_RULES).exists()
     return not job_was_told_not_to
 
 
-def read(target: Target, progress: Callable[[str], None]) -> list[RuleResult]:
+def apply_until_settled(target: Target, progress: Callable[[str], None]) -> list[RuleResult]:
     """Apply the rules until none fails the run or the time is up, and return the last results."""
     results = apply_rules(target)
 
     def all_hold() -> bool:
         nonlocal results
         results = apply_rules(target)
-        return not failing(results)
+        return not failing_rule_names(results)
 
-    if awaited := failing(results):
+    if awaited := failing_rule_names(results):
         progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {names(awaited)}")
         with suppress(Timeout):
             until(all_hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
-    if still_failing := failing(results):
+    if still_failing := failing_rule_names(results):
         progress(
             f"the run will fail because of {names(still_failing)}; to accept a rule, give a reason in `{RULES_OFF}`"
         )
     return results
 
 
-def failing(results: Iterable[RuleResult]) -> list[str]:
+def failing_rule_names(results: Iterable[RuleResult]) -> list[str]:
     """Return the names of the rules that are broken, or that a server did not answer."""
     return [each.rule for each in results if each.status in (FAIL, UNKNOWN)]
 
 
-def store(results: list[RuleResult], command: str, run: Path) -> None:
+def write_verdicts(results: list[RuleResult], command: str, run: Path) -> None:
     """Write the rules' verdicts into a run's folder, unless no rule applies. `command` applies them again."""
     if results:
-        verdicts.write(run / CONFORMANCE, [verdict(each, command) for each in results])
+        verdicts.write(run / CONFORMANCE, [verdict_on_rule(each, command) for each in results])
 
 
-def verdict(result: RuleResult, command: str) -> Verdict:
+def verdict_on_rule(result: RuleResult, command: str) -> Verdict:
     """Return the verdict on a rule. One that is turned off, or that our account may not check, is not run."""
     if result.status == PASS:
         why = ""

@@ -1,8 +1,8 @@
 """Runs chaos experiments on a platform that is up: injects their faults in the seed's order, judges, and reports.
 
-`on` is the entry point of `chaosblink run`, and adds the second run of `--confirm`. A `Session` is one run. It runs
-each experiment's rounds, and repeats those that say nothing about the platform: a false start, which ends before its
-fault, and a round that a slow machine or *our own trouble* (a dead recorder or a full disk) has spoilt.
+`run_experiments` is the entry point of `chaosblink run`, and adds the second run of `--confirm`. A `Session` is one
+run. It runs each experiment's rounds, and repeats those that say nothing about the platform: a false start, which ends
+before its fault, and a round that a slow machine or *our own trouble* (a dead recorder or a full disk) has spoilt.
 
 A round is one injection of an experiment's fault. A promise is a limit that the rounds must keep, and gets a verdict.
 `earlier` names the runs with which the report compares this one, such as the `--baseline`.
@@ -43,12 +43,12 @@ from chaosblink.report import highest_load, outcome_words
 from chaosblink.report.overview import scope, summary
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import for_pytest, health_check, load_search, rates, run_folder, run_rates
+from chaosblink.runs.background_clients import LoginHandover
 from chaosblink.runs.false_start import FalseStart, set_aside
-from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
+from chaosblink.runs.own_trouble import RecordingDamaged, retry_if_disk_full, wait_for_disk_space
 from chaosblink.runs.round import run_rounds
-from chaosblink.runs.round_end import write_round
-from chaosblink.runs.streams import Interlude
-from chaosblink.runs.watch import FailedBaseline
+from chaosblink.runs.round_end import write_round_facts
+from chaosblink.runs.service_monitor import FailedBaseline
 from chaosblink.system import plugins
 from chaosblink.waiting import Timeout
 
@@ -61,16 +61,16 @@ _STOPPED = "the run stopped, because the machine was too slow"
 def check_options(options: Options, earlier: Earlier) -> None:
     """Raise PlatformError for options that contradict each other."""
     if options.load is not None:
-        rates.read_load(options.load)
+        rates.parse_load_option(options.load)
     if options.find_load:
-        load_search.check(options, earlier)
+        load_search.check_options(options, earlier)
     if earlier.baseline and options.slow_machine:
         raise PlatformError("--baseline compares times, but --slow-machine ignores them: leave out one of them")
     if options.strict and options.slow_machine:
         raise PlatformError("--strict and --slow-machine contradict each other: leave out one of them")
 
 
-def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
+def finish_downloaded_run(code: int, folders: list[Path], earlier: Earlier) -> int:
     """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
     is_load_search = any(map(highest_load.is_in, folders))
     if is_load_search or not folders:
@@ -83,7 +83,7 @@ def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
     return decide(first_run).code or code
 
 
-def on(
+def run_experiments(
     target: Target,
     chosen: list[Experiment],
     options: Options,
@@ -99,9 +99,9 @@ def on(
     and the platform is no longer held.
     """
     if options.find_load:
-        return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
-    folder = run_folder.place(target.kind)
-    code = _once(target, chosen, options, folder, earlier, afterwards)
+        return load_search.find_highest_load(target, chosen, options, progress, partial(_run_once, target, chosen))
+    folder = run_folder.reserve_folder(target.kind)
+    code = _run_once(target, chosen, options, folder, earlier, afterwards)
     if not options.confirm or code != BROKEN:
         return code
     if decide(folder).grounds.known.above_ceiling:  # a failure of `--known` was worse than that list accepts
@@ -109,13 +109,13 @@ def on(
     if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
-        second_code = _once(target, again, options, reruns.second(folder), replace(earlier, baseline=None))
+        second_code = _run_once(target, again, options, reruns.second(folder), replace(earlier, baseline=None))
         if second_code == 0:
-            _passed_again(folder, broken)
+            _record_unconfirmed_failures(folder, broken)
     return decide(folder).code
 
 
-def _passed_again(first: Path, repeated: tuple[str, ...]) -> None:
+def _record_unconfirmed_failures(first: Path, repeated: tuple[str, ...]) -> None:
     """Store which failures of the first run its second run has tried and not confirmed."""
     with circumstances.changed(first) as stored:
         stored.passed_again = not_confirmed(decide(first), decide(reruns.second(first)), repeated)
@@ -123,7 +123,7 @@ def _passed_again(first: Path, repeated: tuple[str, ...]) -> None:
     click.echo("\n".join(outcome_words.notes(decide(first))))
 
 
-def _once(
+def _run_once(
     target: Target,
     chosen: list[Experiment],
     options: Options,
@@ -134,24 +134,24 @@ def _once(
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal({each.name: each.title for each in chosen})
     try:
-        with opened(target, chosen, options, terminal.show, folder) as session:
+        with open_session(target, chosen, options, terminal.show, folder) as session:
             terminal.expect(session.usual_rounds())
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
-            _try_suites(session)
+            _run_plugin_suites(session)
         if afterwards and not read_run(folder).plan.get("stopped"):
             terminal.close()
             with circumstances.under_way(folder):
                 afterwards(folder)
     finally:
         terminal.close()
-        if run_folder.begun(folder):
+        if run_folder.keep_unless_empty(folder):
             (folder / PAGE).unlink(missing_ok=True)  # a `chaosblink report` during the run may have written one
-            with_room(folder, partial(run_folder.conclude, folder, earlier))
+            retry_if_disk_full(folder, partial(run_folder.write_and_print_report, folder, earlier))
     return decide(folder).code
 
 
-def _try_suites(session: Session) -> None:
+def _run_plugin_suites(session: Session) -> None:
     """Run the tests that other packages add (`chaosblink.suites`). A suite that fails leaves a failed test."""
     for name, try_suite in plugins.every("suites").items():
         before = own_tests.read(session.folder)
@@ -181,7 +181,7 @@ class Recording:
 
 
 @contextmanager
-def opened(
+def open_session(
     target: Target,
     chosen: list[Experiment],
     options: Options,
@@ -218,13 +218,15 @@ class Session:
         self._target = target
         self._options = options
         self._progress = progress
-        self._chosen = {each.name: each for each in single_points.numbered(plan.ordered(chosen, options.seed))}
-        resolved = resolver.on(target, chosen, options)
+        self._chosen = {
+            each.name: each for each in single_points.with_turn_labels(plan.in_run_order(chosen, options.seed))
+        }
+        resolved = resolver.resolve_on_platform(target, chosen, options)
         self._not_run = resolved.refusals
         possible = resolved.possible
-        self._plan = plan.make(possible, options, target.options)
+        self._plan = plan.plan_rounds(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
-        self._interlude = Interlude()
+        self._interlude = LoginHandover()
         self._failed_baseline_in = ""
         """The experiment whose platform was unhealthy even before its fault. Later experiments are not started."""
         recorded_options = _recorded_options(options, folder, [*self._chosen], [each.name for each in possible])
@@ -242,7 +244,7 @@ class Session:
     def close(self) -> None:
         """Stop the logins that go on between experiments, and wait until the run's end can be recorded."""
         self._interlude.end()
-        wait_for_room(self.folder)
+        wait_for_disk_space(self.folder)
 
     @property
     def experiments(self) -> list[str]:
@@ -297,17 +299,17 @@ class Session:
             due = []
             for number, each in enumerate(repeated, next_number):
                 self._progress(f"{chosen.name}: round {each.round} is repeated, because {causes[each.round]}")
-                due.append(replace(plan.repeat(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
+                due.append(replace(plan.repeat_of(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
 
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended. New clients start after a false start or our own trouble."""
-        wait_for_room(self.folder)
+        wait_for_disk_space(self.folder)
         try:
             weakened = self._options.weakened
             run_rounds(self._target, self.folder, chosen, due, weakened, self._progress, self._interlude, self._rates)
         except (Timeout, PlatformError) as error:
             unfinished = [each for each in due if not self._has_ended(each)]
-            if isinstance(error, OwnTrouble):
+            if isinstance(error, RecordingDamaged):
                 return not unfinished or self._finish(chosen, unfinished)
             if not unfinished:
                 self._progress(f"{chosen.name}: after the last round: {error}")
@@ -354,7 +356,9 @@ class Session:
         """
         folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
-        write_round(self.folder, ended, chosen, health_check.not_begun(self._target, folder), ended_early=why)
+        write_round_facts(
+            self.folder, ended, chosen, health_check.not_begun_facts(self._target, folder), ended_early=why
+        )
         events = read_events(folder / TIMELINE)
         fault_took_effect = any(event.data.get("event") == "bitten" for event in events)
         if ended.repeats and not fault_took_effect:

@@ -39,12 +39,12 @@ from chaosblink.system.version import commit
 if TYPE_CHECKING:
     from chaosblink.publish.earlier import Earlier
 
-REMOVED = "the current folder has been removed: go to another one"
-ROOM_MB = 20
+CWD_REMOVED_ERROR = "the current folder has been removed: go to another one"
+MIN_FREE_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
 _VERDICT_FILE = "CHAOSBLINK_VERDICT_FILE"
 """The environment variable that names a file for one line with the verdict and the report."""
-FIRST_RUN = "chaosblink.first_run"
+RESULT_FOLDER_KEY = "chaosblink.first_run"
 """The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
 _UP_TO_THE_VALUE = re.compile(r"(?s)^((?:--[\w-]+=)?[^=]*=).*")
@@ -53,42 +53,42 @@ _HIDDEN_VALUE = re.compile(r"(?<==)\.\.\.\Z")
 """Matches the dots in `NAME=...`."""
 
 
-def parent() -> Path:
+def runs_directory() -> Path:
     """Return the folder of all runs; in a pod of the suite it lies on the volume that outlives the pod."""
     if names.in_pod():
         return names.KEPT / "runs"
     try:
         return RUNS.absolute()
     except FileNotFoundError:
-        raise PlatformError(REMOVED) from None
+        raise PlatformError(CWD_REMOVED_ERROR) from None
 
 
-def check_parent() -> None:
+def check_can_write_runs() -> None:
     """Raise PlatformError if no run can be written, before the run begins."""
-    runs = parent()
+    runs = runs_directory()
     try:
         text_files.check_names(runs, Path.cwd(), sys.prefix)
     except FileNotFoundError:
-        raise PlatformError(REMOVED) from None
+        raise PlatformError(CWD_REMOVED_ERROR) from None
     if not names.in_pod() and (why := unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
         step = chown if runs.parent.exists() else "change to a folder that you own"
         raise PlatformError(f"no run can be written to {runs}: {why}; {step}")
     free = shutil.disk_usage(nearest(runs)).free / 1e6
-    if free < ROOM_MB:
+    if free < MIN_FREE_MB:
         raise PlatformError(
-            f"no run can be written to {runs}: {free:.0f} MB of disk space are left, and it needs {ROOM_MB}; "
+            f"no run can be written to {runs}: {free:.0f} MB of disk space are left, and it needs {MIN_FREE_MB}; "
             "remove old runs there"
         )
 
 
-def place(suffix: str) -> Path:
+def reserve_folder(suffix: str) -> Path:
     """Create an empty folder that no other run can get, and return it.
 
     Its name ends with `suffix`, such as `local` or `local-conformance`. A number follows if another run took that name
     in the same second.
     """
-    runs = parent()
+    runs = runs_directory()
     now = f"{datetime.datetime.now():%Y%m%d-%H%M%S}"
     if names.in_pod():  # the command that started our Job has chosen the name, and `create` makes the folder
         return runs / (os.environ.get("CHAOSBLINK_RUN") or f"{now}-kubernetes")
@@ -96,14 +96,14 @@ def place(suffix: str) -> Path:
         runs.mkdir(parents=True, exist_ok=True)
         folder = runs / f"{now}-{suffix}"
         numbers = itertools.count(2)
-        while not _claimed(folder):
+        while not _try_mkdir(folder):
             folder = runs / f"{now}-{suffix}-{next(numbers)}"
         return folder
     except OSError as error:
         raise text_files.unwritten(runs, error) from None
 
 
-def _claimed(folder: Path) -> bool:
+def _try_mkdir(folder: Path) -> bool:
     """Create the folder; return False if it exists already."""
     try:
         folder.mkdir()
@@ -112,7 +112,7 @@ def _claimed(folder: Path) -> bool:
     return True
 
 
-def begun(folder: Path) -> bool:
+def keep_unless_empty(folder: Path) -> bool:
     """Return whether a run has written into its folder. Remove the folder if it is empty."""
     with contextlib.suppress(OSError):
         folder.rmdir()
@@ -128,7 +128,7 @@ def create(
 ) -> Path:
     """Make the folder and write run.json with the target's facts and `facts`; `versions` replace the target's."""
     stamp = datetime.datetime.now().astimezone()
-    run = folder or place(target.kind)
+    run = folder or reserve_folder(target.kind)
     run.mkdir(parents=True, exist_ok=True)
     if any(run.iterdir()):
         raise PlatformError(f"{run} is not empty: name a new folder")
@@ -141,7 +141,7 @@ def create(
         "monotonic_ns": time.monotonic_ns(),
         "subject": subject.current(),
         "commit": commit(),
-        "command": _command(sys.argv),
+        "command": _redacted_command_line(sys.argv),
         # The optional files that this run records. A platform that has the two exceptions adds them in its facts.
         "records": [name for name in ADDED if name not in (CACHE_USE, FORM_LOGINS)],
         "options": options,
@@ -150,7 +150,7 @@ def create(
         "versions": {},
         "stand_ins": {},
         "words": {},
-        "machine": _machine(),
+        "machine": _machine_facts(),
         **target.facts(),  # may replace any of the above, especially the empty ones
     }
     content["versions"] = versions or content["versions"]
@@ -158,14 +158,14 @@ def create(
     return run
 
 
-def conclude(folder: Path, earlier: Earlier | None = None) -> None:
+def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
     from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.reruns import AGAIN
     from chaosblink.publish.outputs import print_table, publish
 
     if context := click.get_current_context(silent=True):
-        context.meta.setdefault(FIRST_RUN, folder)
+        context.meta.setdefault(RESULT_FOLDER_KEY, folder)
     page = folder / PAGE
     is_new = not page.exists()
     if is_new:
@@ -179,16 +179,16 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     click.echo(f"report: {page}")
     is_confirming_run = folder.name.endswith(AGAIN)  # the second run of `--confirm` does not change the verdict
     if os.environ.get(_VERDICT_FILE) and not is_confirming_run:
-        leave_verdict(decide(folder).word, page)
+        write_verdict_file(decide(folder).word, page)
 
 
-def leave_verdict(word: str, page: Path) -> None:
+def write_verdict_file(word: str, page: Path) -> None:
     """Write one line for a caller that has more to do, and wants to end with the verdict."""
     if file := os.environ.get(_VERDICT_FILE):
         text_files.write_text(Path(file), f"{word}: {page}\n")
 
 
-def _command(arguments: list[str]) -> str:
+def _redacted_command_line(arguments: list[str]) -> str:
     """Return the command that started this process, without the values that may be secrets."""
     program = Path(arguments[0])
     words = [program.parent.name if program.name == "__main__.py" else program.name]
@@ -201,7 +201,7 @@ def _command(arguments: list[str]) -> str:
     return shlex.join(words)
 
 
-def _machine() -> dict[str, Any]:
+def _machine_facts() -> dict[str, Any]:
     return {
         "system": f"{platform.system()} {platform.release()}",
         "python": platform.python_version(),

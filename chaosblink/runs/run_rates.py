@@ -16,7 +16,7 @@ from chaosblink.experiments.options import Options
 from chaosblink.judgement import reruns
 from chaosblink.platforms import Target
 from chaosblink.runs import capacity, default_load, rates
-from chaosblink.runs.streams import own_locustfile
+from chaosblink.runs.background_clients import users_locustfile
 
 Progress = Callable[[str], None]
 
@@ -30,19 +30,19 @@ def choose(
     """
     if folder and folder.name.endswith(reruns.AGAIN):
         first_run = folder.with_name(folder.name.removesuffix(reruns.AGAIN))
-        return rates.of_run(first_run)
-    chosen = default_load.of(target, loses_a_node)
+        return rates.recorded_rates(first_run)
+    chosen = default_load.choose_rates(target, loses_a_node)
     load = options.load
     if options.baseline_rates:
         baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
-        chosen = rates.like(baseline, chosen)
-        load = load or rates.share_in(baseline)
+        chosen = rates.rates_like_baseline(baseline, chosen)
+        load = load or rates.baseline_load_share(baseline)
     if load is not None:
-        number, is_share = rates.read_load(load)
-        measured_capacity = capacity.measured(target, progress) if is_share else None
-        per_second = rates.share_of(measured_capacity, number) if measured_capacity else number
+        number, is_share = rates.parse_load_option(load)
+        measured_capacity = capacity.measure_requests_per_s(target, progress) if is_share else None
+        per_second = rates.load_at_percent(measured_capacity, number) if measured_capacity else number
         chosen = chosen.under(per_second, measured_capacity)
     progress(chosen.summary)
-    if load is not None and own_locustfile():
+    if load is not None and users_locustfile():
         progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
     return chosen

@@ -23,41 +23,45 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Instance, PlatformError, one_line
-from chaosblink.maintenance import sight
+from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import Target
 from chaosblink.recording import round_facts
 from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.round_facts import Unseen
-from chaosblink.runs import ledger
-from chaosblink.runs.ledger import Note
-from chaosblink.runs.streams import Streams
+from chaosblink.runs import scratch_ledger
+from chaosblink.runs.background_clients import BackgroundClients
+from chaosblink.runs.scratch_ledger import ScratchNote
 from chaosblink.system.interrupts import undisturbed
-from chaosblink.waiting import repeated
+from chaosblink.waiting import repeating_in_background
 
-CLEAN_WITHIN_S = 45.0
+QUICK_CLEAN_WITHIN_S = 45.0
 """Seconds to wait for a leader that removes the data after an interrupt: half of the pod's grace period."""
-PATIENCE_S = 180.0
+USUAL_CLEAN_WITHIN_S = 180.0
 """Seconds to wait for a leader that removes the data after an experiment that was not interrupted."""
-TENDED_EVERY_S = 2.0
+CHORES_EVERY_S = 2.0
 """Seconds between two renewals of credentials, and between two looks at what a store deletes by itself."""
-NEXT_STEP = "`chaosblink rollback --platform FILE` or the next run tries again"
+RETRY_ADVICE = "`chaosblink rollback --platform FILE` or the next run tries again"
 
 
 @contextmanager
-def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -> Iterator[list[Spec]]:
+def cleaning_up_afterwards(
+    target: Target, streams: BackgroundClients, progress: Callable[[str], None]
+) -> Iterator[list[Spec]]:
     """Yield a list that collects each round's writer specs. On exit, remove the data of these writers and the streams.
 
     Data that cannot be removed is printed and reported, and counts as residue of the last round's fault. Sessions
     do not count, because they expire.
     """
     written: list[Spec] = []
-    within = PATIENCE_S
+    within = USUAL_CLEAN_WITHIN_S
     try:
         # Client libraries raise their own types.
-        with repeated(partial(_watch_policies, target, streams, written), TENDED_EVERY_S, Exception):
+        with repeating_in_background(
+            partial(_record_policy_deletions, target, streams, written), CHORES_EVERY_S, Exception
+        ):
             yield written
     except KeyboardInterrupt:
-        within = CLEAN_WITHIN_S
+        within = QUICK_CLEAN_WITHIN_S
         raise
     finally:
         if streams.spec:  # otherwise no client was ever started
@@ -69,16 +73,16 @@ def _clean_up(
 ) -> None:
     """Remove an experiment's data and end its sessions. Ctrl-C has to wait for that."""
     with undisturbed():
-        unseen = _unseen(of_rounds)
+        unseen = _unseen_stores(of_rounds)
         specs = [*of_rounds, of_streams]
-        left = _remove_moved(target, specs, unseen)
+        left = _remove_from_moved_stores(target, specs, unseen)
         if unseen:  # waiting would not help, so try once what the ledger still lists
-            left += remove(target, [], within=0)
+            left += remove_data(target, [], within=0)
         else:
-            left += remove(target, specs, within)
-        advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(of_streams))
+            left += remove_data(target, specs, within)
+        advised = [f"{line}; {RETRY_ADVICE}" for line in left] + _end_sessions(logins_of(of_streams))
         run = Path(of_streams.folder).parents[1]
-        _report(run, advised, progress)
+        _report_leftovers(run, advised, progress)
     if left and of_rounds:
         last_round = Path(of_rounds[-1].folder)
         if round_facts.exists(last_round):
@@ -96,32 +100,37 @@ def _end_sessions(logins: Logins) -> list[str]:
     return [f"{line}; end them at the provider, or let them expire" for line in logins.end_remaining()]
 
 
-def _unseen(written: list[Spec]) -> dict[str, Unseen]:
+def _unseen_stores(written: list[Spec]) -> dict[str, Unseen]:
     """Return the stores that a maintenance has moved or locked us out of. Waiting for their servers would not help."""
     return round_facts.read(Path(written[-1].folder)).get("unseen", {}) if written else {}
 
 
-def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:
+def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
     left: dict[str, None] = {}
-    new_leaders = sight.to_read([], unseen)
+    new_leaders = unseen_stores.servers_to_read([], unseen)
     for leader in new_leaders:
         servers = components.of(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
         # If the file's servers follow the new leader, the removal reaches them too. Otherwise the note must stay.
         old_servers_follow = any(roles) and servers.leading not in roles
-        notes = (note for spec in written for note in ledger.notes_of(target, spec) if note.kind == servers.name)
+        notes = (
+            note
+            for spec in written
+            for note in scratch_ledger.notes_for_clients(target, spec)
+            if note.kind == servers.name
+        )
         for note in notes:
             try:
-                _clean_at(target, note, leader)
+                _clean_via_leader(target, note, leader)
                 if old_servers_follow:
-                    ledger.strike(target, note)
+                    scratch_ledger.delete_note(target, note)
             except Exception as error:  # client libraries raise their own types
-                left[f"{described(note)} on {leader.name} ({one_line(error)})"] = None
+                left[f"{describe_data(note)} on {leader.name} ({one_line(error)})"] = None
     return list(left)
 
 
-def _report(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
+def _report_leftovers(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
     """Print the leftovers and overwrite the run's list of them, because each clean-up retries earlier leftovers too."""
     for line in left:
         progress(f"  could not remove {line}")
@@ -130,44 +139,45 @@ def _report(run: Path, left: list[str], progress: Callable[[str], None]) -> None
         (run / LEFT_BEHIND).write_text(json.dumps(left, indent=1))
 
 
-def remove(target: Target, written: list[Spec], within: float = CLEAN_WITHIN_S) -> list[str]:
+def remove_data(target: Target, written: list[Spec], within: float = QUICK_CLEAN_WITHIN_S) -> list[str]:
     """Remove the data of these clients and of earlier ones from every store. Return a line for each leftover."""
-    own = [note for spec in written for note in ledger.notes_of(target, spec)]
-    return remove_noted(target, own + [note for note in noted(target) if note not in own], within)
+    own = [note for spec in written for note in scratch_ledger.notes_for_clients(target, spec)]
+    return remove_noted_data(target, own + [note for note in notes_on_platform(target) if note not in own], within)
 
 
-def noted(target: Target) -> list[Note]:
+def notes_on_platform(target: Target) -> list[ScratchNote]:
     """Return the notes about data on this platform."""
-    return [note for note in ledger.read(target.state) if note.is_on(target)]
+    return [note for note in scratch_ledger.read_notes(target.state) if note.is_on(target)]
 
 
-def remove_noted(target: Target, notes: list[Note], within: float) -> list[str]:
+def remove_noted_data(target: Target, notes: list[ScratchNote], within: float) -> list[str]:
     """Remove this data, retrying each store for `within` seconds. Return a line with the reason for each leftover."""
     left: dict[str, None] = {}
     for store in dict.fromkeys(note.store for note in notes):
         due = [note for note in notes if note.store == store]
         retrying = tenacity.Retrying(stop=tenacity.stop_after_delay(within), wait=tenacity.wait_fixed(1), reraise=True)
         try:
-            retrying(_clean, target, due)
+            retrying(_clean_store, target, due)
         except Exception as error:  # client libraries raise their own types
-            left |= dict.fromkeys(f"{described(note)} ({one_line(error)})" for note in due)
+            left |= dict.fromkeys(f"{describe_data(note)} ({one_line(error)})" for note in due)
     return list(left)
 
 
-def described(note: Note) -> str:
+def describe_data(note: ScratchNote) -> str:
     """Return what the data is, and where."""
     store = stores.kind(note.kind) or stores.Store
     return f"{store.scratch.format(run=note.run)} in {note.kind}"
 
 
-def elsewhere(note: Note) -> str:
+def other_platform_warning(note: ScratchNote) -> str:
     """Return a sentence about data on servers that the present platform file does not describe."""
     entry = note.platform[note.kind]
     place = ", ".join(f"{key} {entry[key]}" for key in note.place_keys if key in entry)
-    return f"an earlier run may have left {described(note)} ({place}); use `chaosblink rollback` with its platform file"
+    advice = "use `chaosblink rollback` with its platform file"
+    return f"an earlier run may have left {describe_data(note)} ({place}); {advice}"
 
 
-def _clean(target: Target, due: list[Note]) -> None:
+def _clean_store(target: Target, due: list[ScratchNote]) -> None:
     """Remove the data of one store, and take each note off the list when it is done."""
     servers = components.of(target, due[0].kind)
     leading_role = servers.leading or "active"  # in a store without a leader, every working server is `active`
@@ -176,19 +186,19 @@ def _clean(target: Target, due: list[Note]) -> None:
     if not can_write:
         raise PlatformError(f"{len(leaders)} servers say that they lead")
     for note in list(due):
-        _clean_at(target, note, leaders[0])
-        ledger.strike(target, note)
+        _clean_via_leader(target, note, leaders[0])
+        scratch_ledger.delete_note(target, note)
         due.remove(note)
 
 
-def _clean_at(target: Target, note: Note, leader: Instance) -> None:
+def _clean_via_leader(target: Target, note: ScratchNote, leader: Instance) -> None:
     paths = [PathSpec(path, interval_ms=0, deadline_ms=0) for path in note.paths]  # only their names matter
     spec = workload.clients(target, note.run, target.state, paths)
     stores.of(spec, note.store).clean(leader)
 
 
 @contextmanager
-def renewed(target: Target) -> Iterator[None]:
+def renewing_credentials(target: Target) -> Iterator[None]:
     """Keep renewing the stores' credentials during the block, so that they are still valid for the clean-up."""
     need_no_renewal: set[str] = set()
     target.services()  # reads the accounts once, before two threads use them
@@ -201,11 +211,11 @@ def renewed(target: Target) -> Iterator[None]:
                 if not call_again:
                     need_no_renewal.add(name)
 
-    with repeated(renew, TENDED_EVERY_S, Exception):
+    with repeating_in_background(renew, CHORES_EVERY_S, Exception):
         yield
 
 
-def _watch_policies(target: Target, streams: Streams, written: list[Spec]) -> None:
+def _record_policy_deletions(target: Target, streams: BackgroundClients, written: list[Spec]) -> None:
     """Let each store record what its own policy removes, such as evictions, so that this does not count as loss."""
     running_clients = (*written[-1:], streams.spec)
     for spec in running_clients:

@@ -17,16 +17,17 @@ from chaosblink.clients import extras
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, in_cluster
-from chaosblink.waiting import repeated
+from chaosblink.waiting import repeating_in_background
 
 LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
 
 
-def observer(target: Target, folder: Path, focus: list[str], book: str = "", pace: int = 1) -> ObserverSpec:
+def observer_spec(target: Target, folder: Path, focus: list[str], book: str = "", pace: int = 1) -> ObserverSpec:
     """Return the settings of an observer that writes into `folder`, and samples the components in `focus` most often.
 
-    `book` is the file of `address_book`, and `pace` is the factor by which a busy machine lengthens the intervals.
+    `book` is the file of `updating_address_book`, and `pace` is the factor by which a busy machine lengthens the
+    intervals.
     """
     local_processes = {instance.name: target.whereabouts(instance) for instance in target.instances()}
     focus_is_narrow = focus and SERVERS not in focus  # SERVERS stands for the whole platform
@@ -37,7 +38,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         instances=target.instances(),
         processes={name: Processes(**processes) for name, processes in local_processes.items() if processes},
         book=book,
-        agents=agents(target),
+        agents=cpu_agents(target),
         services=target.services(),
         ca_file=platform_extras.ca_file,
         secrets=platform_extras.secrets,
@@ -50,7 +51,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
     )
 
 
-def agents(target: Target) -> AgentCpu | None:
+def cpu_agents(target: Target) -> AgentCpu | None:
     """Return the agents that measure the pods' CPU; None if the processes are on this machine."""
     if not in_cluster(target):
         return None
@@ -65,7 +66,7 @@ def agents(target: Target) -> AgentCpu | None:
 
 
 @contextmanager
-def address_book(target: Target, folder: Path) -> Iterator[str]:
+def updating_address_book(target: Target, folder: Path) -> Iterator[str]:
     """Keep the current instances in a file for the clients, and yield its path; "" if their addresses never change."""
     if not extras.of(target).servers_move:
         yield ""
@@ -84,5 +85,5 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
 
     write()
     # If a lookup fails, the clients keep the last known addresses.
-    with repeated(write, LOOK_EVERY_S, PlatformError, OSError, ends_within=10):
+    with repeating_in_background(write, LOOK_EVERY_S, PlatformError, OSError, ends_within=10):
         yield str(path)

@@ -14,7 +14,7 @@ from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
 from chaosblink.components import store_for
-from chaosblink.experiments.storm_plan import Wave, draw, left_out, victims_of
+from chaosblink.experiments.storm_plan import Wave, draw_waves, refused_faults, victims_of
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
@@ -37,7 +37,7 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
     """Inject `seconds` worth of waves, drawn from the round's seed. Fail if the platform does not recover."""
     try:
         target = open_target()
-        waves = draw(int(os.environ.get(SEED, "1")), seconds, left_out(target), victims_of(target))
+        waves = draw_waves(int(os.environ.get(SEED, "1")), seconds, refused_faults(target), victims_of(target))
         mark("mark", {"text": f"a storm of {len(waves)} waves", "waves": len(waves)})
         began = time.monotonic()
         with holding(target):
@@ -79,7 +79,7 @@ def _time_for_logins_s() -> float:
     if ROUND not in os.environ:  # a plain `chaos run` has no clients
         return 0
     run_folder = Path(os.environ[ROUND]).parents[1]
-    login = rates.of_run(run_folder).paths.get(rates.LOGIN)
+    login = rates.recorded_rates(run_folder).paths.get(rates.LOGIN_PATH)
     return IN_A_ROW * login.interval_ms / 1000 if login else 0
 
 

@@ -1,7 +1,8 @@
 """The Chaos Toolkit steps of the experiments that look for a single point of failure (`experiments/single_points.py`).
 
 They take away one server of a platform file, a group, or all on one machine; wait; and record that these stayed away.
-`failing` turns our errors into the toolkit's ActivityFailed. A fault's `traits` describe it without loading its code.
+`errors_fail_activity` turns our errors into the toolkit's ActivityFailed. A fault's `traits` describe it without
+loading its code.
 """
 
 from __future__ import annotations
@@ -12,9 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from chaosblink.activities import detects_in_s, failing, inject_fault
+from chaosblink.activities import errors_fail_activity, failure_detection_s, inject_fault
 from chaosblink.experiments.server_groups import members, selector_of
-from chaosblink.history import STILL_AWAY
+from chaosblink.history import STILL_AWAY_EVENT
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.journal import ROUND, mark
@@ -33,7 +34,7 @@ def take_away(
 
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """
-    with failing():
+    with errors_fail_activity():
         can_take_away = bool(recording_traits.of(fault).done)  # only such faults have this word, as in `killed`
         if not can_take_away:
             able = [name for name, traits in recording_traits.of_engine().items() if traits.done]
@@ -49,9 +50,9 @@ def take_away(
 
 def stays_away(seconds: float) -> float:
     """Let the open faults last this long, or as long as a store's failure detector waits; return that time."""
-    with failing():
+    with errors_fail_activity():
         round_folder = Path(os.environ.get(ROUND, ""))
-        detection_times_s = [detects_in_s(round_folder, name) for name in open_target().components()]
+        detection_times_s = [failure_detection_s(round_folder, name) for name in open_target().components()]
     slowest_detection_s = min(max(detection_times_s, default=0), LONGEST_FAILOVER_S)
     seconds = max(seconds, slowest_detection_s)
     time.sleep(seconds)
@@ -65,7 +66,7 @@ def still_away(planned_s: float) -> list[str]:
     """
     away: set[str] = set()
     back: set[str] = set()
-    with failing():
+    with errors_fail_activity():
         target = open_target()
         for entry in map(journal.load, journal.open_faults(target)):
             fault = driver.of(target, entry.fault, entry.arguments)
@@ -76,7 +77,7 @@ def still_away(planned_s: float) -> list[str]:
                 else:
                     back.add(victim.instance)
     victims = sorted(away - back)  # a pod with two servers is away only if both are
-    mark(STILL_AWAY, {"victims": victims, "planned_s": planned_s})
+    mark(STILL_AWAY_EVENT, {"victims": victims, "planned_s": planned_s})
     return victims
 
 

@@ -41,14 +41,14 @@ _NOT_FOR_TESTS = (
     "--storm",
 )
 """Options of `run` that choose the experiments, or need a whole run."""
-_IN_PYTEST = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
+_PYTEST_WORDING = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
 """The options in the engine's messages, and what they are called in pytest."""
-_LEAVE_OUT = '-m "not chaos" leaves out these tests'
+_HOW_TO_LEAVE_OUT = '-m "not chaos" leaves out these tests'
 _ROUND, _UNSERVED, _RELEASED = "round", "unserved.json", "released"
 """The files through which a block talks to its run; the other side is the engine's runs/for_pytest.py."""
 
 
-def _fault_events(run: command.Command, name: str) -> list[dict[str, Any]]:
+def _fault_events(run: command.EngineRun, name: str) -> list[dict[str, Any]]:
     """Return the events of the round in progress in which its fault took effect (`bitten`) or ended (`reverted`)."""
     try:
         timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
@@ -62,13 +62,13 @@ def _fault_events(run: command.Command, name: str) -> list[dict[str, Any]]:
 class _Fault:
     """What plain and async tests know of a fault. `results` gets the round's result once the block has ended."""
 
-    def __init__(self, run: command.Command, victims: list[str], results: list[Result]) -> None:
+    def __init__(self, run: command.EngineRun, victims: list[str], results: list[Result]) -> None:
         self._run = run
         self._results = results
         self.victims = victims
         """The servers that it has hit."""
 
-    def _await_service(self) -> steps.Steps:
+    def _await_service(self) -> steps.Waiter:
         answer = self._run.folder / _UNSERVED
         yield from self._run.wait_in_steps(answer.exists)
         if not answer.exists():
@@ -89,7 +89,7 @@ class Fault(_Fault):
 
     def wait_until_served(self) -> None:
         """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
-        steps.run(self._await_service())
+        steps.drive(self._await_service())
 
 
 class AsyncFault(_Fault):
@@ -97,10 +97,10 @@ class AsyncFault(_Fault):
 
     async def wait_until_served(self) -> None:
         """Wait as `Fault.wait_until_served` does, while the event loop keeps running."""
-        await steps.run_async(self._await_service())
+        await steps.drive_async(self._await_service())
 
 
-class Calls:
+class CurrentTest:
     """The faults of the current test. The fixture shares them with the plugin, and with what `chaos.on` returns."""
 
     def __init__(self) -> None:
@@ -132,14 +132,14 @@ class Chaos:
         under_way: Any = None,
         *,
         platform: Path | None = None,
-        calls: Calls | None = None,
+        calls: CurrentTest | None = None,
     ) -> None:
         """`shared` is the pytest session's temporary folder. `platform` replaces the file of `--chaos-platform`."""
         self._config = config
         self._shared = shared
         self._under_way = under_way
         self._platform = platform
-        self._calls = calls or Calls()
+        self._calls = calls or CurrentTest()
 
     def on(self, platform: str | os.PathLike[str]) -> Chaos:
         """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
@@ -154,21 +154,23 @@ class Chaos:
         name = os.fspath(experiment)
         if self._under_way:
             if name not in self._under_way.experiments:
-                pytest.skip(f"{name} {conclusion.NOT_CHOSEN}")
+                pytest.skip(f"{name} {conclusion.NOT_IN_RUN}")
             folder = self._under_way.folder
             return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
         with ExitStack() as stack:
             arguments = ["--rounds=1", *self._options()]  # a later option overrides an earlier one
             if rounds is not None:
                 arguments.append(f"--rounds={rounds}")
-            run = steps.run(self._start(stack, [*arguments, "--", name], block=False))
-            return steps.run(self._finish(run))
+            run = steps.drive(self._start(stack, [*arguments, "--", name], block=False))
+            return steps.drive(self._finish(run))
 
-    def during(self, experiment: str | os.PathLike[str]) -> steps.Block[Fault, AsyncFault]:
+    def during(self, experiment: str | os.PathLike[str]) -> steps.DualContextManager[Fault, AsyncFault]:
         """Run one round, enter the block once its fault has hit, and keep the fault until the block ends."""
-        return steps.Block(lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault))
+        return steps.DualContextManager(
+            lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault)
+        )
 
-    def _during(self, experiment: str, fault_class: type[_Fault]) -> steps.Steps:
+    def _during(self, experiment: str, fault_class: type[_Fault]) -> steps.Waiter:
         if self._under_way:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
@@ -185,11 +187,11 @@ class Chaos:
             if ended_too_early and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
-    def watch(self) -> steps.Block[Maintenance, Maintenance]:
+    def watch(self) -> steps.DualContextManager[Maintenance, Maintenance]:
         """Run one round in which the block takes the place of the fault. It is entered once all clients are served."""
-        return steps.Block(lambda _is_async: self._watch())
+        return steps.DualContextManager(lambda _is_async: self._watch())
 
-    def _watch(self) -> steps.Steps:
+    def _watch(self) -> steps.Waiter:
         if self._under_way:
             pytest.skip("chaos.watch needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
@@ -209,18 +211,18 @@ class Chaos:
 
     def _start(
         self, stack: ExitStack, arguments: list[str], block: bool, watched: bool = False
-    ) -> Generator[None, None, command.Command]:
+    ) -> Generator[None, None, command.EngineRun]:
         """Wait until no other test's run is under way, and start ours. It ends with the stack at the latest."""
         if not command.engine_command():
-            self._refuse(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_LEAVE_OUT}")
+            self._refuse(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_HOW_TO_LEAVE_OUT}")
         if not self._calls.busy.acquire(blocking=False):
             raise AssertionError("faults cannot overlap: call `chaos` again after the `with` block")
         stack.callback(self._calls.busy.release)
-        lock = stack.enter_context((yield from command.await_turn(self._shared)))
+        lock = stack.enter_context((yield from command.await_session_lock(self._shared)))
         directory = self._config.invocation_params.dir
         try:
             return stack.enter_context(
-                command.started(self._shared, arguments, directory, self._show, block, watched=watched, held=lock)
+                command.start_run(self._shared, arguments, directory, self._show, block, watched=watched, held=lock)
             )
         except FileNotFoundError:  # an upgrade has removed the Python of pipx's environment
             self._refuse(f"{command.engine_command()[0]} cannot be started: {command.HOW_TO_INSTALL}")
@@ -246,28 +248,28 @@ class Chaos:
             words.append("--strict")
         return words
 
-    def _finish(self, run: command.Command) -> Generator[None, None, Result]:
+    def _finish(self, run: command.EngineRun) -> Generator[None, None, Result]:
         """Let the fault end, and wait for the run's result."""
         (run.folder / _RELEASED).touch()
         yield from run.wait_in_steps()
-        if content := command.result_of(run.folder):
+        if content := command.read_result(run.folder):
             folder = Path(content["folder"])
             report = conclusion.report_folder(self._shared, folder, content["platform_id"]) / "index.html"
             return self._noted(Result(folder, report, content=content))
         if mismatch := command.version_mismatch(run.folder):
             self._refuse(mismatch)
-        message = command.output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
-        for words, ours in _IN_PYTEST.items():
+        message = command.read_output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
+        for words, ours in _PYTEST_WORDING.items():
             message = message.replace(words, ours)
-        if run.process.returncode == conclusion.BAD_INPUT:
+        if run.process.returncode == conclusion.EXIT_BAD_INPUT:
             has_file = any(word.startswith("--platform") for word in self._options())
-            self._refuse(message if has_file else f"{message}; {_LEAVE_OUT}")
+            self._refuse(message if has_file else f"{message}; {_HOW_TO_LEAVE_OUT}")
         raise pytest.fail.Exception(message, pytrace=False)
 
     def _refuse(self, why: str) -> NoReturn:
         """Fail the test, and give the session exit code 2. xdist would report `pytest.exit` as a crashed worker."""
         self._shared.mkdir(mode=0o700, exist_ok=True)
-        (self._shared / command.REFUSED).touch()
+        (self._shared / command.REFUSED_MARKER).touch()
         raise pytest.fail.Exception(why, pytrace=False) from None
 
     def _noted(self, result: Result) -> Result:

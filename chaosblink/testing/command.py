@@ -24,7 +24,7 @@ from . import steps
 
 OUTPUT = "output.log"
 """In a command's folder: what it has printed."""
-REFUSED = "refused"
+REFUSED_MARKER = "refused"
 """In the session's folder: this file exists if some command could not start."""
 _RESULT = "result.json"
 """In a command's folder: the file that `run --result` writes."""
@@ -49,13 +49,13 @@ def engine_command() -> list[str]:
     return [str(Path(program).absolute())] if program else []
 
 
-def environment() -> dict[str, str]:
+def engine_environment() -> dict[str, str]:
     """Return the environment for the engine, whose output must be plain text."""
     return os.environ | {"NO_COLOR": "1", "TTY_COMPATIBLE": "0"}
 
 
 @contextmanager
-def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
+def session_lock(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
     """Wait until no run of this session is under way, and keep further ones waiting.
 
     Callers that are not `alone` may have their turn together, but never beside a run.
@@ -68,8 +68,8 @@ def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
         yield lock
 
 
-def await_turn(shared: Path) -> Generator[None, None, IO[str]]:
-    """Wait as `turn` does, but in steps. The turn ends when the returned file is closed."""
+def await_session_lock(shared: Path) -> Generator[None, None, IO[str]]:
+    """Wait as `session_lock` does, but in steps. The turn ends when the returned file is closed."""
     import fcntl
 
     shared.mkdir(mode=0o700, exist_ok=True)
@@ -82,22 +82,22 @@ def await_turn(shared: Path) -> Generator[None, None, IO[str]]:
         yield
 
 
-def folders(shared: Path) -> list[Path]:
+def command_folders(shared: Path) -> list[Path]:
     """Return the folders of a session's commands, the oldest first."""
     return sorted(shared.glob("command-*"))
 
 
-def output(folder: Path) -> str:
+def read_output(folder: Path) -> str:
     """Return what a command has printed."""
     return (folder / OUTPUT).read_text(encoding="utf-8", errors="replace")
 
 
-def recorded(folder: Path) -> Path | None:
+def recorded_run_folder(folder: Path) -> Path | None:
     """Return the run folder that a command has written, if it got that far."""
-    return Path(result["folder"]) if (result := result_of(folder)) else None
+    return Path(result["folder"]) if (result := read_result(folder)) else None
 
 
-def result_of(folder: Path) -> dict[str, Any] | None:
+def read_result(folder: Path) -> dict[str, Any] | None:
     """Return a command's JSON result, if it has written one in the format that we know."""
     content = json.loads((folder / _RESULT).read_bytes()) if (folder / _RESULT).exists() else {}
     return content if content.get("format") == _FORMAT else None
@@ -108,12 +108,12 @@ def version_mismatch(folder: Path) -> str:
     if (folder / _RESULT).exists():
         step = "in its checkout, run `pip install --upgrade ./pytest-chaosblink`"
         return f"pytest-chaosblink is too old for {engine_command()[0]}: {step}"
-    if re.search(r"No such option\W+--result\b", output(folder)):
+    if re.search(r"No such option\W+--result\b", read_output(folder)):
         return f"{engine_command()[0]} is too old, version 0.4.0 is needed: {HOW_TO_INSTALL}"
     return ""
 
 
-class Command:
+class EngineRun:
     """A `chaosblink run` in progress."""
 
     def __init__(self, folder: Path, process: subprocess.Popen[bytes], show: Callable[[str], None]) -> None:
@@ -125,7 +125,7 @@ class Command:
 
     def wait(self, condition: Callable[[], object] = lambda: False) -> bool:
         """Wait for a condition or the run's end, and return whether the run goes on. A run has its own deadlines."""
-        return steps.run(self.wait_in_steps(condition))
+        return steps.drive(self.wait_in_steps(condition))
 
     def wait_in_steps(self, condition: Callable[[], object] = lambda: False) -> Generator[None, None, bool]:
         """Wait as `wait` does, but yield instead of sleeping."""
@@ -136,14 +136,14 @@ class Command:
         return self.process.poll() is None
 
     def _show_new_lines(self) -> None:
-        complete_lines = output(self.folder).split("\n")[:-1]
+        complete_lines = read_output(self.folder).split("\n")[:-1]
         for line in complete_lines[self._lines_shown :]:
             self._lines_shown += 1
             self._show(line)
 
 
 @contextmanager
-def started(
+def start_run(
     shared: Path,
     arguments: list[str],
     directory: Path,
@@ -152,14 +152,14 @@ def started(
     *,
     watched: bool = False,
     held: IO[str] | None = None,
-) -> Iterator[Command]:
+) -> Iterator[EngineRun]:
     """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault.
 
     With `block`, the run holds its fault until the test's `with` block ends. With `watched`, it injects no fault and
     watches that block. `held` is the lock of a caller that has already waited for its turn.
     """
-    with nullcontext(held) if held else turn(shared) as lock:
-        folder = shared / f"command-{len(folders(shared)):05d}"
+    with nullcontext(held) if held else session_lock(shared) as lock:
+        folder = shared / f"command-{len(command_folders(shared)):05d}"
         folder.mkdir()
         variables = {"CHAOSBLINK_PYTEST": str(os.getpid())}  # the run stops if this process dies
         if block:
@@ -170,7 +170,7 @@ def started(
             process = subprocess.Popen(
                 [*engine_command(), "run", f"--result={folder / _RESULT}", *arguments],
                 cwd=directory,
-                env=environment() | variables,
+                env=engine_environment() | variables,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -178,7 +178,7 @@ def started(
                 start_new_session=True,  # a signal for pytest's group must not abort that clean-up
             )
         try:
-            yield Command(folder, process, show)
+            yield EngineRun(folder, process, show)
         finally:
             process.terminate()
             process.wait()

@@ -19,9 +19,9 @@ import pytest
 
 from . import command
 
-BAD_INPUT = 2
+EXIT_BAD_INPUT = 2
 """The exit code if no run was possible."""
-NOT_CHOSEN = "is not part of this run"
+NOT_IN_RUN = "is not part of this run"
 """Ends the reason for a skip that gets no verdict."""
 
 
@@ -41,10 +41,10 @@ def conclude(
     `fail` gets the name and the message of each failure that is not a test's, such as a broken promise.
     """
     runs_by_report: dict[Path, list[Path]] = {}
-    with command.turn(shared):  # waits for a run that is still cleaning up
-        commands = command.folders(shared)
-        results = [result for each in commands if (result := command.result_of(each))]
-        was_refused = (shared / command.REFUSED).exists()
+    with command.session_lock(shared):  # waits for a run that is still cleaning up
+        commands = command.command_folders(shared)
+        results = [result for each in commands if (result := command.read_result(each))]
+        was_refused = (shared / command.REFUSED_MARKER).exists()
         for result in results:
             run = Path(result["folder"])
             runs_by_report.setdefault(report_folder(shared, run, result["platform_id"]), []).append(run)
@@ -59,7 +59,7 @@ def conclude(
     gap_tests = [{"name": "pytest", "result": "unknown", "message": why, "failed": False} for why in gaps]
 
     answers = [
-        _combine(runs, [*_tests(reports, folder), *gap_tests], folder) for folder, runs in runs_by_report.items()
+        _combine(runs, [*_test_results(reports, folder), *gap_tests], folder) for folder, runs in runs_by_report.items()
     ]
     for answer in answers:
         for name, message in answer["failures"].items():
@@ -67,15 +67,15 @@ def conclude(
     engine_code = max((answer["exit_code"] for answer in answers), default=0)
     text = "\n\n".join(answer["text"] for answer in answers)
     if was_refused:
-        return BAD_INPUT, text
+        return EXIT_BAD_INPUT, text
     return code or engine_code, text
 
 
-def record(folder: Path, reports: list[pytest.TestReport]) -> None:
+def record_in_enclosing_run(folder: Path, reports: list[pytest.TestReport]) -> None:
     """Store the tests' results in a run's folder. This is for a session that `chaosblink run` has started itself."""
     from chaosblink.runs import pytest_session
 
-    pytest_session.record(folder, list(_tests(reports)))
+    pytest_session.record(folder, list(_test_results(reports)))
 
 
 def _combine(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
@@ -84,15 +84,17 @@ def _combine(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
     The tests travel through a pipe, because their messages may hold secrets.
     """
     words = [*command.engine_command(), "combine", "--session", f"--into={folder}", *map(str, runs)]
-    done = subprocess.run(words, input=json.dumps(tests).encode(), capture_output=True, env=command.environment())
+    done = subprocess.run(
+        words, input=json.dumps(tests).encode(), capture_output=True, env=command.engine_environment()
+    )
     if done.returncode == 0:
         return json.loads(done.stdout.splitlines()[-1])
     why = done.stderr.decode(errors="replace").strip() or f"chaosblink ended with exit code {done.returncode}"
     text = "\n".join([why, *(f"report: {run / 'index.html'}" for run in runs if run.exists())])
-    return {"exit_code": BAD_INPUT, "text": text, "failures": {"report": why}}
+    return {"exit_code": EXIT_BAD_INPUT, "text": text, "failures": {"report": why}}
 
 
-def _tests(reports: list[pytest.TestReport], folder: Path | None = None) -> Iterator[dict[str, Any]]:
+def _test_results(reports: list[pytest.TestReport], folder: Path | None = None) -> Iterator[dict[str, Any]]:
     """Yield the results for a folder: all but those of tests that used only other platforms."""
     attempts: Counter[str] = Counter()
     for report in reports:
@@ -110,7 +112,7 @@ def _tests(reports: list[pytest.TestReport], folder: Path | None = None) -> Iter
             message = f"expected to fail: {reason}{error}"
         its_folders = getattr(report, "chaos_folders", ())
         used_only_other_platforms = folder and its_folders and str(folder) not in its_folders
-        if verdict and not message.endswith(NOT_CHOSEN) and not used_only_other_platforms:
+        if verdict and not message.endswith(NOT_IN_RUN) and not used_only_other_platforms:
             yield {
                 "name": name,
                 "result": verdict,

@@ -17,12 +17,12 @@ import pytest
 __tracebackhide__ = True
 _LOOK_EVERY_S = 0.05
 _URGENT = (KeyboardInterrupt, SystemExit, GeneratorExit, asyncio.CancelledError, pytest.exit.Exception)
-Steps = Generator[Any, Any, Any]
+Waiter = Generator[Any, Any, Any]
 Plain = TypeVar("Plain")
 Async = TypeVar("Async")
 
 
-def run(steps: Steps, sent: object = None) -> Any:
+def drive(steps: Waiter, sent: object = None) -> Any:
     """Resume a generator with `sent`, sleep whenever it yields None, and return the value that it yields or returns."""
     try:
         value = steps.send(sent)
@@ -37,8 +37,8 @@ def run(steps: Steps, sent: object = None) -> Any:
     return value
 
 
-async def run_async(steps: Steps, sent: object = None) -> Any:
-    """Do as `run` does, while the event loop keeps running."""
+async def drive_async(steps: Waiter, sent: object = None) -> Any:
+    """Do as `drive` does, while the event loop keeps running."""
     try:
         value = steps.send(sent)
         while value is None:
@@ -52,35 +52,35 @@ async def run_async(steps: Steps, sent: object = None) -> Any:
     return value
 
 
-class Block(ContextDecorator, Generic[Plain, Async]):
+class DualContextManager(ContextDecorator, Generic[Plain, Async]):
     """A context manager for `with` and `async with`.
 
     `begin(is_async)` makes its generator. That yields the value for `as`. After the block, it receives the block's
     exception or None, and runs to its end. The type of that value is `Plain` for `with`, and `Async` for `async with`.
     """
 
-    def __init__(self, begin: Callable[[bool], Steps]) -> None:
+    def __init__(self, begin: Callable[[bool], Waiter]) -> None:
         self._begin = begin
 
     def __enter__(self) -> Plain:
         self._steps = self._begin(False)
-        return run(self._steps)
+        return drive(self._steps)
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         if _is_urgent(error):
             self._steps.close()
         else:
-            run(self._steps, error)
+            drive(self._steps, error)
 
     async def __aenter__(self) -> Async:
         self._steps = self._begin(True)
-        return await run_async(self._steps)
+        return await drive_async(self._steps)
 
     async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         if _is_urgent(error):
             self._steps.close()
         else:
-            await run_async(self._steps, error)
+            await drive_async(self._steps, error)
 
 
 def _is_urgent(error: BaseException | None) -> bool:

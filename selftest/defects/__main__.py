@@ -13,7 +13,7 @@ from pathlib import Path
 
 import click
 
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.verdicts import TIMING_REPEATS
 from chaosblink.system.locations import ROOT
@@ -25,7 +25,7 @@ from selftest.defects import catalog, planting
 @click.argument("names", nargs=-1, metavar="[DEFECT]...")
 @click.option("--daily", is_flag=True, help="Plant the three defects of today's date (UTC).")
 @click.option("--list", "listing", is_flag=True, help="List the defects and run nothing.")
-@clear_errors
+@one_line_errors
 def main(names: tuple[str, ...], daily: bool, listing: bool) -> None:
     """Plant each DEFECT, or all of them, and require the suite to notice.
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.verdicts import judge_experiment
@@ -70,7 +70,7 @@ def sound_runs(folders: tuple[Path, ...]) -> Iterator[Run]:
 
 @click.command()
 @click.argument("folders", nargs=-1, metavar="[FOLDER]...", type=click.Path(exists=True, path_type=Path))
-@clear_errors
+@one_line_errors
 def main(folders: tuple[Path, ...]) -> None:
     """Count the false alarms of all runs in or below each FOLDER [default: reports/runs].
 

@@ -16,7 +16,7 @@ import psycopg
 
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.faults.switching import switch_over
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.products.postgresql import libpq
 from chaosblink.waiting import Timeout, until
@@ -77,7 +77,7 @@ def hand_over(target: Target, count: int, pause: Callable[[int], float]) -> str:
 @click.option("--name", default="blinkchamber", help="A local platform that is up.")
 @click.option("--clients", type=click.IntRange(1, 50), default=40, show_default=True)
 @click.option("--rounds", type=click.IntRange(1, 20), default=4, show_default=True)
-@clear_errors
+@one_line_errors
 def main(name: str, clients: int, rounds: int) -> None:
     """Hand PostgreSQL's primary over under each kind of client in turn; times count from the request."""
     target = open_target(name)

@@ -13,8 +13,8 @@ from statistics import mean
 import click
 import msgspec
 
-from chaosblink.cli.options import clear_errors
-from chaosblink.history import LOCUST
+from chaosblink.cli.options import one_line_errors
+from chaosblink.history import LOCUST_PATH
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
@@ -80,7 +80,7 @@ def _lag(rounds: Sequence[Round]) -> str:
 
 def _failed(rounds: Sequence[Round]) -> str:
     """Count each request once, although the calm between two faults belongs to both rounds."""
-    outcomes = {op.start: op.outcome for one in rounds for op in one.clients[LOCUST].operations}
+    outcomes = {op.start: op.outcome for one in rounds for op in one.clients[LOCUST_PATH].operations}
     return f"{sum(each != 'ok' for each in outcomes.values())} of {len(outcomes):,}" if outcomes else ""
 
 
@@ -138,7 +138,7 @@ _FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 @click.option("--kind", is_flag=True, help="Also run `make kind`.")
 @click.option("--before", multiple=True, type=_FOLDER, help="Use this run instead of running the base (repeatable).")
 @click.option("--after", multiple=True, type=_FOLDER, help="The same for this checkout.")
-@clear_errors
+@one_line_errors
 def main(
     base: str, rounds: int | None, find_load: bool, kind: bool, before: tuple[Path, ...], after: tuple[Path, ...]
 ) -> None:

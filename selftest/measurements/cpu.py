@@ -15,7 +15,7 @@ import click
 import psutil
 
 from blinkchamber.samplers import CpuSampler, read_processes
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from chaosblink.history import read_events
 from chaosblink.observer.spec import Processes
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -69,7 +69,7 @@ def calm(samples: list[Sample], timeline: Path) -> tuple[Sample, Sample]:
 @click.option("--program", default="chaosblink", help="The command that runs the rounds, for example an older release.")
 @click.option("--rounds", type=click.IntRange(1, 20), default=2, show_default=True)
 @click.option("--idle-s", type=click.IntRange(5, 600), default=30, show_default=True)
-@clear_errors
+@one_line_errors
 def main(name: str, program: str, rounds: int, idle_s: int) -> None:
     """Print the CPU of each component in percent of one core, idle and before the fault of a round."""
     target = open_target(name)

@@ -12,7 +12,7 @@ from statistics import median
 
 import click
 
-from chaosblink.cli.options import clear_errors_of
+from chaosblink.cli.options import one_line_errors_for
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.facts import seconds
@@ -254,7 +254,7 @@ def runs_in(folders: Iterable[Path]) -> Iterator[Path]:
     default=PAGE,
     help="The page with the markers  [default: docs/results.md]",
 )
-@clear_errors_of("results", "the page is unchanged")
+@one_line_errors_for("results", "the page is unchanged")
 def main(folders: tuple[Path, ...], page: Path) -> None:
     """Rewrite the table of each target for which FOLDERS hold default runs, from all those runs and no others."""
     new = tables([result for run in list(runs_in(folders)) for result in read(run)])

@@ -12,8 +12,8 @@ import pytest
 from blinkchamber.faults.staged import Failover
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.workload import LAST_ANSWER
-from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
-from chaosblink.instances import Instance, name_at
+from chaosblink.history import PATIENT_DIRECT, STAGE_PROMOTING, Operation, Outcome, append_records, read_events
+from chaosblink.instances import Instance, server_name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -120,9 +120,9 @@ def test_thaw_during_promotion(trial: Trial) -> None:
     """The standbys stream from a primary that thaws during the promotion, and confirm commits that are then lost."""
     trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
     primary = started(trial)[0]
-    write_through_pgpool(trial, PathSpec(f"postgresql/{DIRECT}", 20, LAST_ANSWER, connections=3))
+    write_through_pgpool(trial, PathSpec(f"postgresql/{PATIENT_DIRECT}", 20, LAST_ANSWER, connections=3))
     with Failover(trial.target, primary) as failover, trial.fault("pause", primary):
-        failover.until(PROMOTING, WITHIN_S)
+        failover.until(STAGE_PROMOTING, WITHIN_S)
     until(lambda: trial.logged("postgresql", "fenced"), WITHIN_S, "the old primary stops", every=0.5)
     trial.read_back()
     finding = trial.judge("nothing-acknowledged-is-lost")
@@ -159,10 +159,10 @@ def insert(trial: Trial) -> str:
                 rows = connection.execute(postgresql.INSERT, {"run": "track-record", "id": str(start)}).fetchall()
             finally:
                 deadline.cancel()
-        outcome, reason, server = "ok", "", name_at(servers, rows[0][0])
+        outcome, reason, server = "ok", "", server_name_at(servers, rows[0][0])
     except psycopg.Error as error:
         outcome, reason, server = "unknown", postgresql.reason(error), ""
     times = start, start, time.monotonic_ns()
     done = Operation("postgresql/fresh", "insert", str(start), *times, outcome, reason, server)
-    write_lines(trial.folder / HISTORY, [done])
+    append_records(trial.folder / HISTORY, [done])
     return server

@@ -16,7 +16,7 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
 from chaosblink.faults.effect import snapshot
-from chaosblink.history import Event, read_operations, write_lines
+from chaosblink.history import Event, append_records, read_operations
 from chaosblink.instances import Instance
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
@@ -137,13 +137,13 @@ class Trial:
 
     def event(self, kind: str, at: int = 0, **data: Any) -> None:
         """Add to the timeline; by default, at the current time."""
-        write_lines(self.folder / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
+        append_records(self.folder / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
 
     def read_back(self) -> None:
         """Wait for the recovery, stop the writer, and record what every server holds."""
         self.until_redundant(self.settings["component"])
         self.children.close()
-        write_lines(self.folder / FINAL_READS, read_all(self._spec))
+        append_records(self.folder / FINAL_READS, read_all(self._spec))
 
     def judge(self, promise_id: str) -> Finding:
         """Stop recording, and apply the checker and bound of a promise to the paths that were written."""

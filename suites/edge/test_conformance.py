@@ -18,7 +18,7 @@ from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.components.vault import HOST as VAULT_HOST
 from blinkchamber.conformance.tls_versions import can_speak, version
 from chaosblink.components import https
-from chaosblink.platforms import Instance, Target, name_at
+from chaosblink.platforms import Instance, Target, server_name_at
 
 BACKENDS = ("identity", "vault", "pgpool")
 UNUSED = "MAINT (resolution)"
@@ -167,7 +167,7 @@ def test_redis_master_is_the_server_the_sentinels_call_master(target: Target) ->
     """The edge routes Redis clients to the master that the Sentinels name."""
     sentinel = Sentinel(target)
     named = {
-        name_at(target.instances("redis"), sentinel.masters(instance)["set-1"]["ip"])
+        server_name_at(target.instances("redis"), sentinel.masters(instance)["set-1"]["ip"])
         for instance in sentinel.instances()
     }
     assert len(named) == 1, named

@@ -13,7 +13,7 @@ from psycopg.rows import dict_row
 from blinkchamber.components.pgpool import UP, Pgpool
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.conformance.exposure import deployed
-from chaosblink.platforms import Target, name_at
+from chaosblink.platforms import Target, server_name_at
 
 NOTICED_WITHIN_S = 1.0
 """If PgPool mistakes an ended session for a dead server, it restarts its children immediately."""
@@ -55,7 +55,7 @@ def test_every_pgpool_sees_every_server(target: Target) -> None:
     for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as asked:
             nodes = asked.cursor(row_factory=dict_row).execute("SHOW pool_nodes").fetchall()
-        seen = {name_at(servers, node["hostname"]) for node in nodes if node["pg_status"] == "up"}
+        seen = {server_name_at(servers, node["hostname"]) for node in nodes if node["pg_status"] == "up"}
         assert seen == {server.name for server in servers}, f"{instance.name}: {nodes}"
 
 
@@ -66,8 +66,8 @@ def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
     """
     for instance in deployed(target, "pgpool"):
         used = [node["hostname"] for node in Pgpool(target).nodes(instance) if node["status"] in UP]
-        assert [name_at(target.instances("postgresql"), host) for host in used] == [
-            name_at(target.instances("postgresql"), primary_address(target))
+        assert [server_name_at(target.instances("postgresql"), host) for host in used] == [
+            server_name_at(target.instances("postgresql"), primary_address(target))
         ], instance.name
 
 
@@ -77,9 +77,11 @@ def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> 
     for instance in deployed(target, "pgpool"):
         nodes = Pgpool(target).nodes(instance)
         taken = [
-            name_at(target.instances("postgresql"), node["hostname"]) for node in nodes if node["role"] == "primary"
+            server_name_at(target.instances("postgresql"), node["hostname"])
+            for node in nodes
+            if node["role"] == "primary"
         ]
-        assert taken == [name_at(target.instances("postgresql"), real)], f"{instance.name}: {nodes}"
+        assert taken == [server_name_at(target.instances("postgresql"), real)], f"{instance.name}: {nodes}"
 
 
 def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:

@@ -12,7 +12,7 @@ from redis.exceptions import AuthenticationError, ReadOnlyError
 from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.conformance.live import apply_rules
-from chaosblink.platforms import Instance, Target, name_at
+from chaosblink.platforms import Instance, Target, server_name_at
 from chaosblink.products.redis.server import connection
 from chaosblink.recording.rule_results import PASS
 from chaosblink.waiting import until
@@ -71,7 +71,8 @@ def test_every_set_has_one_master_and_its_replicas_are_online(target: Target) ->
         replicas = {i.name for i in Redis(target).members(number) if i != master}
         state = information(target, master, "replication")
         online = {
-            name_at(target.instances("redis"), state[f"slave{n}"]["ip"]) for n in range(state["connected_slaves"])
+            server_name_at(target.instances("redis"), state[f"slave{n}"]["ip"])
+            for n in range(state["connected_slaves"])
         }
         assert online == replicas, f"set {number}: {online} of {replicas} are attached"
         assert all(state[f"slave{n}"]["state"] == "online" for n in range(state["connected_slaves"])), state

@@ -7,7 +7,7 @@ from typing import Any
 
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import deployed
-from chaosblink.platforms import Instance, Target, name_at
+from chaosblink.platforms import Instance, Target, server_name_at
 from chaosblink.products.redis.check import no_quorum
 from chaosblink.waiting import Timeout, until
 
@@ -62,7 +62,7 @@ def test_sentinels_agree_with_each_other_and_with_the_master_itself(target: Targ
     real = {f"set-{n}": [i.name for i in masters] for n, masters in Redis(target).masters().items()}
     for instance in deployed(target, "sentinel"):
         masters = Sentinel(target).masters(instance)
-        seen = {name: [name_at(target.instances("redis"), master["ip"])] for name, master in masters.items()}
+        seen = {name: [server_name_at(target.instances("redis"), master["ip"])] for name, master in masters.items()}
         assert seen == real, instance.name
 
 
@@ -99,7 +99,7 @@ def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
             masters = redis.masters()[number]
             replicas = {i.name for i in redis.members(number) if i not in masters}
             seen = {
-                name_at(target.instances("redis"), one["ip"])
+                server_name_at(target.instances("redis"), one["ip"])
                 for one in asked(target, instance, "REPLICAS", f"set-{number}")
             }
             assert seen == replicas, instance.name

@@ -47,7 +47,7 @@ def test_nothing_is_added_to_a_steady_state_or_without_a_component(content: dict
 
 def test_no_secret_reaches_log_or_journal(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
     monkeypatch.setattr(controls, "_secrets", set())
-    monkeypatch.setattr(controls, "_holds", threading.Event())
+    monkeypatch.setattr(controls, "_holds_platform", threading.Event())
     controls.configure_control({}, {"portal": {"token": "correct-horse", "more": {"key": "correct-horse-battery"}}})
     monkeypatch.setattr(controls.logger, "propagate", True)
     with caplog.at_level(logging.DEBUG, "chaostoolkit"):

@@ -37,7 +37,7 @@ def page(group, *words):
 def test_every_command_has_a_task_and_a_complete_line() -> None:
     lines = {name: line for task in cli.main.lines().values() for name, line in task.items()}
     assert lines.keys() == cli.main.commands.keys()
-    assert help_page.OTHERS not in cli.main.lines(), "give each command its task and its line"
+    assert help_page._OTHER_COMMANDS not in cli.main.lines(), "give each command its task and its line"
     shown = page(cli.main)
     assert shown.isascii()
     assert "\x1b" not in shown
@@ -48,7 +48,7 @@ def test_every_command_has_a_task_and_a_complete_line() -> None:
 def test_the_options_of_run_are_grouped_with_the_common_ones_first() -> None:
     shown = page(cli.main, "run")
     assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == [
-        *help_page.SUBJECTS,
+        *help_page.RUN_OPTION_GROUPS,
         "Suites in the same report",
         "Your own chart",
         "Values of a new platform",
@@ -61,15 +61,17 @@ def test_the_options_of_run_are_grouped_with_the_common_ones_first() -> None:
 def test_a_command_without_a_task_is_still_shown_with_its_whole_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     sentence = f"Do {'very ' * 20}much."
     monkeypatch.setattr(plugins, "every", lambda _: {"mine": click.Command("new", help=f"{sentence}\n\nMore.")})
-    assert " ".join(page(help_page.ByTask("x", tasks={})).split()).endswith(f"Other commands: new {sentence}")
+    assert " ".join(page(help_page.GroupListedByTask("x", tasks={})).split()).endswith(
+        f"Other commands: new {sentence}"
+    )
 
 
 def test_a_command_of_another_package_takes_the_place_of_the_engines(monkeypatch: pytest.MonkeyPatch) -> None:
     theirs = click.Command("check", callback=lambda: click.echo("theirs"))
     monkeypatch.setattr(plugins, "every", lambda _: {"mine": theirs})
-    group = help_page.ByTask("x", tasks=cli.TASKS)
+    group = help_page.GroupListedByTask("x", tasks=cli.TASKS)
     assert CliRunner().invoke(group, ["check"]).output == "theirs\n"
-    assert help_page.OTHERS not in page(group)
+    assert help_page._OTHER_COMMANDS not in page(group)
 
 
 @pytest.mark.parametrize("words", [["--help"], ["up"], ["run"]])
@@ -77,5 +79,5 @@ def test_an_installation_without_entry_points_is_told_to_reinstall(monkeypatch: 
     monkeypatch.setattr(plugins, "distributions", list)
     monkeypatch.setattr(plugins, "_entry_points", plugins._entry_points.__wrapped__)
     monkeypatch.setattr(plugins, "_by_name", plugins._by_name.__wrapped__)
-    result = CliRunner().invoke(help_page.ByTask("x", tasks=cli.TASKS), words)
+    result = CliRunner().invoke(help_page.GroupListedByTask("x", tasks=cli.TASKS), words)
     assert (result.exit_code, result.output) == (2, f"chaosblink: {REINSTALL}\n")

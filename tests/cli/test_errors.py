@@ -23,7 +23,7 @@ import requests
 from click.testing import CliRunner, Result
 
 from chaosblink.cli import errors
-from chaosblink.cli.errors import CommandLine, foreseen
+from chaosblink.cli.errors import OneLineErrorGroup, known_error_line
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.locations import ROOT
@@ -34,14 +34,14 @@ SECRET = "MxA9_k4vZs0-TqL2yWcE"
 HANGS = """
 import sys, time
 import click
-from chaosblink.cli.errors import CommandLine
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.errors import OneLineErrorGroup
+from chaosblink.cli.options import one_line_errors
 
-@click.group(cls=CommandLine)
+@click.group(cls=OneLineErrorGroup)
 def main(): pass
 
 @main.command()
-@clear_errors
+@one_line_errors
 def wait():
     try:
         print("waits", flush=True)
@@ -67,7 +67,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def run(error: BaseException) -> Result:
     """Run a command line whose only command raises this error."""
 
-    @click.group(cls=CommandLine)
+    @click.group(cls=OneLineErrorGroup)
     def main() -> None:
         pass
 
@@ -123,8 +123,8 @@ def test_errors_that_the_user_can_fix(error: BaseException, line: str, state: Pa
 
 
 def test_a_bug_counts_as_unexpected() -> None:
-    assert not foreseen(KeyError("x"))
-    assert not foreseen(psycopg.errors.SyntaxError("x"))
+    assert not known_error_line(KeyError("x"))
+    assert not known_error_line(psycopg.errors.SyntaxError("x"))
 
 
 @pytest.mark.parametrize(
@@ -139,7 +139,9 @@ def test_a_bug_counts_as_unexpected() -> None:
     ],
 )
 def test_a_server_that_does_not_answer(error: Exception) -> None:
-    assert re.fullmatch(r"a server does not answer \(.*refused.*\): `chaosblink status` says which", foreseen(error))
+    assert re.fullmatch(
+        r"a server does not answer \(.*refused.*\): `chaosblink status` says which", known_error_line(error)
+    )
 
 
 @pytest.mark.parametrize(
@@ -207,8 +209,8 @@ def test_nohup_keeps_a_command_alive() -> None:
 def test_an_interrupt_that_tox_passes_on_does_not_abort_the_clean_up() -> None:
     code = """
 import signal
-from chaosblink.cli.options import clear_errors
-@clear_errors
+from chaosblink.cli.options import one_line_errors
+@one_line_errors
 def command():
     try:
         signal.raise_signal(signal.SIGTERM)

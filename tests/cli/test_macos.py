@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from blinkchamber.cli import doctor
-from chaosblink.cli.errors import foreseen
+from chaosblink.cli.errors import known_error_line
 from chaosblink.system.limits import allowed_cores
 from chaosblink.system.locations import ROOT
 from tests.support.synthetic_run import build
@@ -53,7 +53,7 @@ def test_a_missing_system_call_is_foreseen_only_on_another_system(monkeypatch):
     monkeypatch.delattr(os, "sched_getaffinity")
     with pytest.raises(AttributeError) as missing:
         allowed_cores()
-    assert not foreseen(missing.value)
+    assert not known_error_line(missing.value)
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    assert "needs Linux" in foreseen(missing.value)
-    assert not foreseen(AttributeError("a mistake of ours"))
+    assert "needs Linux" in known_error_line(missing.value)
+    assert not known_error_line(AttributeError("a mistake of ours"))

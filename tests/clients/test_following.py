@@ -19,7 +19,7 @@ from chaosblink.observer.watches import Watches
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.products.redis.writer import MasterOfSet
 from chaosblink.runs import specs
-from chaosblink.runs.specs import address_book
+from chaosblink.runs.specs import updating_address_book
 from chaosblink.waiting import until
 
 
@@ -47,7 +47,7 @@ class Moving:
 def test_the_address_book_is_rewritten_when_a_pod_moves(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(specs, "LOOK_EVERY_S", 0.02)
     target: Any = Moving([_at("zitadel-a", "127.0.0.1")])
-    with address_book(target, tmp_path) as book:
+    with updating_address_book(target, tmp_path) as book:
         assert read_book(Path(book)) == [_at("zitadel-a", "127.0.0.1")]
         target.now = None  # the last addresses stay valid
         target.now = [_at("zitadel-b", "127.0.0.2")]
@@ -57,7 +57,7 @@ def test_the_address_book_is_rewritten_when_a_pod_moves(tmp_path: Path, monkeypa
 def test_a_local_platform_has_no_book(tmp_path: Path) -> None:
     target: Any = Moving([])
     target.kind, target.extras = "local", lambda: PlatformExtras(target)
-    with address_book(target, tmp_path) as book:
+    with updating_address_book(target, tmp_path) as book:
         assert book == ""
     assert list(tmp_path.iterdir()) == []
 

@@ -8,10 +8,10 @@ import pytest
 
 from chaosblink.clients import applications
 from chaosblink.clients.spec import Spec
-from chaosblink.history import UNANSWERED, Operation, read_operations, write_lines
+from chaosblink.history import UNANSWERED_REASON, Operation, append_records, read_operations
 from chaosblink.judgement.checkers import unaided
 from chaosblink.recording.files import APPLICATIONS
-from chaosblink.runs.stream_sharing import RoundSpan, share_out
+from chaosblink.runs.round_slicing import RoundSpan, copy_into_rounds
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND
 
@@ -36,7 +36,7 @@ def test_the_write_that_waits_at_the_end_is_recorded(tmp_path, monkeypatch):
     monkeypatch.setattr(applications, "watch", stop_once_it_hangs)
     asyncio.run(applications.run(Spec("run", str(tmp_path), [], [])))
     answered, waiting = read_operations(tmp_path / APPLICATIONS)
-    assert (answered.outcome, waiting.outcome, waiting.reason) == ("ok", "unknown", UNANSWERED)
+    assert (answered.outcome, waiting.outcome, waiting.reason) == ("ok", "unknown", UNANSWERED_REASON)
     assert answered.end < waiting.start < waiting.end
 
 
@@ -45,9 +45,9 @@ def test_only_a_long_wait_at_the_end_counts_against_the_round(tmp_path, waited_s
     start, folder = END - waited_s * SECOND, tmp_path / "round"
     folder.mkdir()
     served = history([("ok", 35 - waited_s)], POOL, 250, begin=T0 - 5 * SECOND)
-    waiting = Operation(POOL, "write", "last", start, start, END + SECOND, "unknown", UNANSWERED)
-    write_lines(tmp_path / APPLICATIONS, [*served, waiting])
-    share_out(tmp_path, {folder: RoundSpan(0, T0)}, END)
+    waiting = Operation(POOL, "write", "last", start, start, END + SECOND, "unknown", UNANSWERED_REASON)
+    append_records(tmp_path / APPLICATIONS, [*served, waiting])
+    copy_into_rounds(tmp_path, {folder: RoundSpan(0, T0)}, END)
     recorded = a_round(around([("ok", 30)]), held_until=T0 + 20 * SECOND)
     recorded.applications = read_operations(folder / APPLICATIONS)
     assert recorded.applications[-1].outcome == last

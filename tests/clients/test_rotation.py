@@ -13,7 +13,7 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.store import Demand, LockedOut, Obstacle
 from chaosblink.components import asking
-from chaosblink.instances import Instance, Service, entrances
+from chaosblink.instances import Instance, Service, split_hosts
 from chaosblink.platforms import logs
 from chaosblink.platforms.file import platform_file, rotation
 from chaosblink.platforms.hosts import accounts
@@ -144,7 +144,7 @@ def test_vaults_clients_take_the_new_token_and_name_an_unlisted_leader(tmp_path)
         await writer.close()
 
     with Vaults(tmp_path).running() as vaults:
-        servers = [Instance(name, "vault", 0, *entrances(at)[0], "") for name, at in vaults.addresses.items()]
+        servers = [Instance(name, "vault", 0, *split_hosts(at)[0], "") for name, at in vaults.addresses.items()]
         (copy := tmp_path / "copy").write_text("revoked")
         rotation.note_source(str(copy), "file:token", str(tmp_path))
         service = Service(servers[0].address, servers[0].port, {"mount": "secret", "host": HERE}, {"token": str(copy)})

@@ -21,7 +21,7 @@ def test_the_reference_has_each_rule_with_its_question_and_experiment():
 
 def test_each_named_experiment_can_be_run():
     parts = Parts({kind: {"namespace": "shop", "selector": kind} for kind in KINDS})
-    offered = {each.name for each in resolver.offered(parts, None, lambda _: None).possible}
+    offered = {each.name for each in resolver.all_listed(parts, None, lambda _: None).possible}
     assert {each.experiment for each in RULES} <= offered
 
 

@@ -22,7 +22,7 @@ from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
 from chaosblink.system.locations import EXPERIMENTS
 
 IN_NAMESPACES = [name for name in faults.names() if faults.needs(name) is Needs.NAMESPACES]
-EVERY = [experiment.read(file) for file in experiment.known().values()]
+EVERY = [experiment.read(file) for file in experiment.installed_files().values()]
 each = pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
 
 
@@ -83,13 +83,13 @@ def test_mail_is_sent_in_an_experiment_that_asks_for_it() -> None:
 
 
 def test_every_experiment_is_judged_and_every_promise_names_experiments_that_are_there() -> None:
-    assert {name for promise in promises.load() for name in promise.experiments} == set(experiment.known())
+    assert {name for promise in promises.load() for name in promise.experiments} == set(experiment.installed_files())
 
 
 def test_the_default_experiments_are_those_of_the_main_job() -> None:
     kills = {"identity-node-kill": 2, "postgresql-primary-kill": 3, "redis-master-kill": 3, "vault-leader-kill": 3}
     planned = {"postgresql-switchover": 2, "redis-switchover": 2}
-    assert {one.name: one.rounds for one in experiment.chosen(Options(), pytest.fail)} == kills | planned
+    assert {one.name: one.rounds for one in experiment.choose_installed(Options(), pytest.fail)} == kills | planned
 
 
 def test_the_list_shows_each_experiment_with_its_default_flag_and_duration() -> None:
@@ -107,7 +107,7 @@ def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path) -
     target.state, target.secret_file = tmp_path, tmp_path.joinpath
     target.layout = Layout("x", load_values(), "127.18.0", namespaces=False)
     target.settings = target.layout.values
-    refused = {one.name: why for one in EVERY if (why := refusals.on(one, target))}
+    refused = {one.name: why for one in EVERY if (why := refusals.why_refused(one, target))}
     in_clusters = {one.name for one in EVERY if one.needs_cluster}
     isolated = {"postgresql-primary-isolate", "redis-master-isolate", "vault-leader-isolate", "vault-leader-one-way"}
     isolated |= {f"{store}-partition-heals" for store in ("postgresql", "redis", "vault")} | {
@@ -119,7 +119,7 @@ def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path) -
     assert refused["mail-all-kill"] == "dovecot is not deployed"
     assert "loopback" in refused["vault-leader-isolate"]
     target.layout = Layout("x", load_values(), "198.18.0", namespaces=True)
-    assert {one.name for one in EVERY if refusals.on(one, target)} - harder == in_clusters
+    assert {one.name for one in EVERY if refusals.why_refused(one, target)} - harder == in_clusters
 
 
 def test_an_experiment_of_clusters_is_refused_locally_before_anything_is_brought_up(
@@ -132,7 +132,9 @@ def test_an_experiment_of_clusters_is_refused_locally_before_anything_is_brought
 
 def test_a_name_has_the_same_method_with_a_platform_file() -> None:
     """With BlinkChamber's settings, a described platform gets the very same steps, apart from Redis's sets."""
-    described = for_platform.experiments(methods.installed_description(), ["postgresql", "vault", "identity", "redis"])
+    described = for_platform.experiments_from_methods(
+        methods.installed_description(), ["postgresql", "vault", "identity", "redis"]
+    )
     both = [one for one in EVERY if one.name in described and not one.staging]
     assert len(both) > 35
     for one in both:

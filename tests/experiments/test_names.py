@@ -95,13 +95,13 @@ def test_a_broken_file_is_named_and_the_others_still_run(
     (tmp_path / "good.yaml").write_bytes(VAULT.file.read_bytes())
     (tmp_path / ".#good.yaml").symlink_to("somebody@somewhere.1234")  # Emacs, while the file is open
     said: list[str] = []
-    assert [one.name for one in experiment.chosen(Options(), said.append)] == ["good"]
+    assert [one.name for one in experiment.choose_installed(Options(), said.append)] == ["good"]
     assert "good" in experiment.table(print)
     [line] = said
     assert "broken.yaml" in line
     assert "\n" not in line
     (tmp_path / "broken.yaml").rename(tmp_path / "edge-kill.yaml")
-    assert [one.name for one in experiment.chosen(Options(), said.append)] == ["edge-kill", "good"]
+    assert [one.name for one in experiment.choose_installed(Options(), said.append)] == ["edge-kill", "good"]
 
 
 def test_a_misspelt_function_is_found_before_anything_starts(tmp_path: Path) -> None:
@@ -115,7 +115,7 @@ def test_two_files_of_one_name_are_refused(tmp_path: Path) -> None:
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "mine.json").write_text(json.dumps(OWN))
     with pytest.raises(PlatformError, match="called mine"):
-        experiment.chosen(Options((f"{tmp_path}/a/mine.json", f"{tmp_path}/b/mine.json")), pytest.fail)
+        experiment.choose_installed(Options((f"{tmp_path}/a/mine.json", f"{tmp_path}/b/mine.json")), pytest.fail)
 
 
 @pytest.mark.long

@@ -149,7 +149,7 @@ def test_an_unknown_server_is_refused_before_the_first_fault(tmp_path: Path) -> 
     servers = [Instance("vault-0", "vault", 0, "", 0, "")]
     target: Any = fake_target(kind="other", instances=lambda *_: servers, cannot=lambda _: "")
     chosen = _found(tmp_path, method=[_kill("vault/=vault-0"), _kill("vault/=vault-7")])
-    assert refusals.on(chosen, target) == "vault/=vault-7 names no server; there are vault/=vault-0"
+    assert refusals.why_refused(chosen, target) == "vault/=vault-7 names no server; there are vault/=vault-0"
 
 
 def test_a_url_must_be_downloaded_first() -> None:
@@ -190,11 +190,11 @@ def test_variables_come_from_files_and_options(
     (tmp_path / name).write_text(text)
     mine = _found(tmp_path, tags=[], method=[_kill("${who}")], configuration={"who": {"type": "env", "key": "WHO"}})
     options = Options((str(mine.file),), seed=1, var_files=(str(tmp_path / name),))
-    assert experiment.chosen(options, print)[0].component == "redis"
+    assert experiment.choose_installed(options, print)[0].component == "redis"
     options = replace(options, variables=("who=edge/any",))
-    [chosen] = experiment.chosen(options, print)
+    [chosen] = experiment.choose_installed(options, print)
     assert chosen.component == "edge"
-    assert f"--var who=edge/any --var-file {tmp_path / name}" in plan.make([chosen], options)[0].command
+    assert f"--var who=edge/any --var-file {tmp_path / name}" in plan.plan_rounds([chosen], options)[0].command
 
 
 @pytest.mark.parametrize(
@@ -219,7 +219,7 @@ def test_a_command_sees_the_callers_variables(arguments: Any, tmp_path: Path, mo
     text = mine.write(tmp_path / "told.json").read_text()
     assert "it's mine" not in text
     assert "eval" not in text
-    for name, value in experiment_environment.for_commands().items():
+    for name, value in experiment_environment.carrier_variables().items():
         monkeypatch.setenv(name, value)
     assert run_process_activity(json.loads(text)["method"][1], {"any": 1}, {})["stdout"] == "it's mine\n"
 

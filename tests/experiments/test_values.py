@@ -42,7 +42,7 @@ def step(func, given=LEADER, more="", module="chaosblink.actions"):
 def found(folder, method, before="", pairs=(), files=(), complain=pytest.fail):
     (folder / "mine.yaml").write_text(f"{HEAD}{before}\nmethod:\n{method}")
     options = Options((str(folder / "mine.yaml"),), variables=pairs, var_files=tuple(map(str, files)))
-    return experiment.chosen(options, complain)[0].content
+    return experiment.choose_installed(options, complain)[0].content
 
 
 def passed(content, number=0):
@@ -157,7 +157,7 @@ def test_an_empty_experiment_is_named(tmp_path, text):
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_dotenv_file_is_read_as_people_write_it(tmp_path, callers, line, value, encoding):
     (tmp_path / ".env").write_bytes(codecs.encode(f"{line}\r\n\r\n# end\r\n", encoding))
-    variables.of_file(tmp_path / ".env", {})
+    variables.read_var_file(tmp_path / ".env", {})
     assert callers["WHO"] == value
 
 
@@ -165,7 +165,7 @@ def test_a_dotenv_file_is_read_as_people_write_it(tmp_path, callers, line, value
 def test_a_doubtful_line_is_refused_by_its_number_and_not_shown(tmp_path, line):
     (tmp_path / ".env").write_text(f"B=1\n\n{line}\n", encoding="utf-8")
     with pytest.raises(PlatformError, match=r"\.env, line 3: ") as refusal:
-        variables.of_file(tmp_path / ".env", {})
+        variables.read_var_file(tmp_path / ".env", {})
     assert "hunter" not in str(refusal.value).partition("line 3")[2]
 
 

@@ -25,7 +25,7 @@ def test_the_toolkit_runs_the_steps_that_it_shows(file):
     shown, loaded = (yaml.safe_load(file.read_text()) for _ in range(2))
     ensure_experiment_is_valid(loaded)
     for _ in range(2):  # as our control does
-        methods.complete(loaded, {})
+        methods.add_steps_in_place(loaded, {})
     for part in ("steady-state-hypothesis", "method"):
         assert shown[part] == loaded[part] == experiment.read(file).content[part]
     assert "rollbacks" not in loaded

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import OWN_LOAD, Arrival
+from chaosblink.history import USER_LOCUSTFILE_PATH, Arrival
 from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers.sent_load import shortfall
 from chaosblink.judgement.impact import measured
@@ -85,6 +85,6 @@ def test_a_round_of_an_earlier_release_keeps_its_verdicts():
 
 def test_the_page_says_what_was_really_sent():
     rounds = [loaded(20), loaded(10)]
-    rounds[0].operations += around([("ok", 5)], OWN_LOAD, 250) + around([("ok", 5)], "http-shop/read", 200)
+    rounds[0].operations += around([("ok", 5)], USER_LOCUSTFILE_PATH, 250) + around([("ok", 5)], "http-shop/read", 200)
     said = stated_load.really_sent([*map(measured.sent, rounds)])
     assert said == "Requests really sent each second: 4 by your locustfile, 5 to your paths, 10 to 20 by Locust."

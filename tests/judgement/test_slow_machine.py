@@ -34,7 +34,10 @@ def signals(work: float = 1.0, others: float = 0.0) -> list[Event]:
     pace = {"work_us": round(work * machine.REFERENCE_US)}
     used = {"instance": "others", "percent": 200 * others, "rss": 0, "cores": 2}
     moments = [T0 + second * SECOND for second in range(-10, 60)]
-    return [*(Event(at, machine.MACHINE, dict(pace)) for at in moments), *(Event(at, "cpu", used) for at in moments)]
+    return [
+        *(Event(at, machine.MACHINE_EVENT, dict(pace)) for at in moments),
+        *(Event(at, "cpu", used) for at in moments),
+    ]
 
 
 def stall(ms: int, ends_s: float = 1.0) -> Event:

@@ -72,13 +72,13 @@ def test_ctrl_c_ends_the_command_but_not_the_run(tmp_path):
 
 def test_the_command_is_not_run_unless_the_round_is_ready(tmp_path):
     said = []
-    with command.Command(["touch", str(tmp_path / "ran")], tmp_path).when_ready(said.append):
+    with command.MaintenanceCommand(["touch", str(tmp_path / "ran")], tmp_path).when_ready(said.append):
         pass
     assert (said, [*tmp_path.iterdir()]) == (["your command was not run"], [])
 
 
 def test_lines_are_plain_and_hold_no_private_key(tmp_path):
-    lines, transcript = output.Lines(), output.Transcript(tmp_path)
+    lines, transcript = output.LineFilter(), output.Transcript(tmp_path)
     key = [b"-----BEGIN EC PRIV", b"ATE KEY-----\n", b"MHcCAQEE\n", b"-----END EC PRIVATE KEY-----\n"]
     for data in (b"\x1b[32mok\x1b[0m\r\n1%\r100%\n\xff\n", *key, b"x" * 9000, b"\nend\n"):
         transcript.add(lines.feed(data))
@@ -87,7 +87,7 @@ def test_lines_are_plain_and_hold_no_private_key(tmp_path):
 
 @pytest.mark.parametrize("size", [1, 5, 100])
 def test_an_editors_screen_is_not_recorded(size):
-    lines, data = output.Lines(), b"before\n\x1b[?1049htiger\r\nlily\n\x1b[?1049lafter\n\x1b[?47hrose\n"
+    lines, data = output.LineFilter(), b"before\n\x1b[?1049htiger\r\nlily\n\x1b[?1049lafter\n\x1b[?47hrose\n"
     assert [line for at in range(0, len(data), size) for line in lines.feed(data[at : at + size])] == [
         b"before",
         b"after",

@@ -10,7 +10,7 @@ from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.one_round import judge_promise
-from chaosblink.maintenance import sight
+from chaosblink.maintenance import unseen_stores
 from chaosblink.recording import unseen as checkers_unseen
 from chaosblink.report.rounds.maintenance import watched
 
@@ -111,7 +111,7 @@ def judged(recorded, unseen, name, bound, **arguments):
 def test_the_writes_are_looked_for_where_the_service_has_moved(lost, verdict):
     made = recording(lost=lost)
     made.patient = checkers_unseen.without_bypasses([write(500, "old", "postgresql/patient-direct")], MOVED, made.t0)
-    made.final_reads = [sight.doubted(made.final_reads[0], MOVED, made.operations[:100])]
+    made.final_reads = [unseen_stores.incomplete_if_inconclusive(made.final_reads[0], MOVED, made.operations[:100])]
     assert judged(made, MOVED, "durability", 0, stores="postgresql", copies={"postgresql": 2}).verdict == verdict
     assert judged(made, MOVED, "leaders_take_turns", 0, stores="postgresql").why == "it has moved to green"
 

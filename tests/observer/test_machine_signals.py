@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
 from chaosblink.observer import __main__ as observer
 from chaosblink.observer import machine
 from chaosblink.observer.spec import AgentCpu, ObserverSpec
@@ -42,10 +42,10 @@ def test_in_a_cluster_the_observer_records_the_pace_and_stolen_time(monkeypatch:
         recorder = SimpleNamespace(event=events.put_nowait)
         sampling = asyncio.gather(observer._sample_speed(recorder), observer._sample_cpu(spec, recorder))
         found = [await asyncio.wait_for(events.get(), 30)]
-        while found[-1].kind == MACHINE:
+        while found[-1].kind == MACHINE_EVENT:
             found.append(await asyncio.wait_for(events.get(), 30))
         sampling.cancel()
         return found
 
     found = asyncio.run(until_stolen())
-    assert (found[0].kind, found[-1].kind) == (MACHINE, STOLEN)
+    assert (found[0].kind, found[-1].kind) == (MACHINE_EVENT, STOLEN_CPU_EVENT)

@@ -112,7 +112,7 @@ def test_the_terminal_does_not_repeat_a_secret_of_the_command_line(encoding):
 
 @pytest.mark.parametrize("word", [FORMS[0], f"redis://:{SECRET}@a", f"--before-install=redis-cli -a {SECRET} ping"])
 def test_the_recorded_command_has_no_secret(word):
-    assert SECRET not in run_folder._command(["chaosblink", "run", word])
+    assert SECRET not in run_folder._redacted_command_line(["chaosblink", "run", word])
 
 
 @pytest.fixture
@@ -169,8 +169,8 @@ import os, sys
 from pathlib import Path
 from chaosblink.injection.injection import inject
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs.from_file import _held
-with _held(Path(sys.argv[1]), platform_file.read(Path(sys.argv[1])), {}) as target:
+from chaosblink.runs.from_file import _locked_target
+with _locked_target(Path(sys.argv[1]), platform_file.read(Path(sys.argv[1])), {}) as target:
     assert Path(target.services()["sentinel"].files["password"]).exists()
     if sys.argv[2:]:
         inject(target, "kill", "sentinel/any", stays_down=True)

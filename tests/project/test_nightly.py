@@ -55,7 +55,7 @@ def test_the_workflow_asks_the_platforms_question_every_night_and_the_rest_weekl
 @pytest.mark.parametrize("part", EXPERIMENTS)
 def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: 4)
-    steps, known = PARTS[part].steps(Size()), experiment.known()
+    steps, known = PARTS[part].steps(Size()), experiment.installed_files()
     numbers = [map(int, shard or (1, 1)) for name, *shard in called("daily") + called("weekly") if name == part]
     shards = [steps[number - 1 :: count] for number, count in numbers]
     words = [word for shard in shards for step in shard for word in step.commands[-1]]
@@ -67,9 +67,11 @@ def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatc
 def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: 4)
     twice = "vault-leader-kill"  # Vault's switchover is not in the gate, and is compared with it
-    assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted([*experiment.known(), twice])
+    assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted(
+        [*experiment.installed_files(), twice]
+    )
     local, kind = names("all-local"), names("all-kind")
-    assert local | kind == set(experiment.known())
+    assert local | kind == set(experiment.installed_files())
     assert ("storm" in local - kind, "node-kill" in kind - local, "redis-master-kill" in local & kind) == (True,) * 3
 
 

@@ -77,7 +77,7 @@ def test_a_loss_counts_until_the_file_is_restored(
 
 
 def test_a_recording_that_has_lost_its_writes_is_not_blamed_on_the_servers(run: Path) -> None:
-    evidence.seal([run / RETRY])
+    evidence.redact_and_seal([run / RETRY])
     kept = (history := run / RETRY / "history.jsonl").read_text()
     empty(history)
     assert {*words(run).values()} == {"unknown"}

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.judgement.checkers import durability
 from chaosblink.recording import round_folder
 from chaosblink.recording.files import APPLICATIONS, STOCK_READS
@@ -25,10 +25,10 @@ def reads(*ids):
 
 def judged(folder, writes, stock_reads):
     (folder / "round.json").write_text(json.dumps({"component": "postgresql", "paths": {OWN.path: {}}}))
-    write_lines(folder / "history.jsonl", [OWN])
-    write_lines(folder / "final_reads.jsonl", reads(OWN.id))
-    write_lines(folder / APPLICATIONS, writes)
-    write_lines(folder / STOCK_READS, stock_reads)
+    append_records(folder / "history.jsonl", [OWN])
+    append_records(folder / "final_reads.jsonl", reads(OWN.id))
+    append_records(folder / APPLICATIONS, writes)
+    append_records(folder / STOCK_READS, stock_reads)
     return durability.check(round_folder.load(folder), 0, "under-fault", {"postgresql": 2})
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import STATES, Event, FinalRead
+from chaosblink.history import SERVER_STATES_EVENT, Event, FinalRead
 from chaosblink.report.diagnosis.causes import diagnose
 from chaosblink.report.rounds.figures import figures
 from tests.support import answers
@@ -32,7 +32,7 @@ def promised(checker, verdict, figure, **arguments):
 def a_run(back_s, state="running"):
     stored = writes(STORE, 6)
     look = {"servers": {"web-1": state, OLD: "down", NEW: "primary"}, "obstacles": [], "under_fault": False}
-    events = [*FAILOVER, Event(T0 + 40 * SECOND, STATES, look)]
+    events = [*FAILOVER, Event(T0 + 40 * SECOND, SERVER_STATES_EVENT, look)]
     reads = [FinalRead("postgresql", NEW, "primary", 9, [op.id for op in stored if op.outcome == "ok"])]
     judged = [
         promised("outage", "pass", 6002, paths=[STORE]),

@@ -6,7 +6,7 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.judgement import attempts, promises
 from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
@@ -23,7 +23,7 @@ from tests.support.verdicts import a_verdict
 
 def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_path: Path, gold: Recording) -> None:
     pace = {"work_us": 4 * machine.REFERENCE_US}
-    samples = [Event(gold.t0 + second * SECOND, MACHINE, pace) for second in range(-10, 60)]
+    samples = [Event(gold.t0 + second * SECOND, MACHINE_EVENT, pace) for second in range(-10, 60)]
     late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": CURRENT})
     late.reads = [replace(read, ids=[*read.ids]) for read in gold.reads]
     BREAKAGES["slow"].spoil(late)

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.report.diagnosis import clues
 from chaosblink.report.diagnosis.explanation import OutageStage
 from chaosblink.report.rounds.figures import figures
@@ -100,7 +100,7 @@ def test_a_warning_of_another_server_or_round_in_normal_service_is_not_new(recor
     for name in ("round-01", "round-02"):
         (tmp_path / name / "logs").mkdir(parents=True)
     (tmp_path / "round-01/round.json").write_text(json.dumps(recorded.settings))
-    write_lines(tmp_path / "round-01/timeline.jsonl", recorded.events)
+    append_records(tmp_path / "round-01/timeline.jsonl", recorded.events)
     (tmp_path / "round-01/logs/a.log").write_text("23:59:50 ERROR hourly job 1\n00:00:01 WARN stuck")
     (tmp_path / "round-02/logs/b.log").write_text("23:59:50 ERROR token 1 expired")
     lines = ("00:00:01 ERROR token 2 expired", "00:00:02 ERROR hourly job 2", "00:00:03 WARN stuck")

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.components.advice import Failure
-from chaosblink.history import STATES, Event, WallClock, write_lines
+from chaosblink.history import SERVER_STATES_EVENT, Event, WallClock, append_records
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.recording import traits
@@ -76,19 +76,19 @@ def test_a_proxy_on_a_lost_node_is_not_asked_to_close_connections(fault):
 def test_the_servers_are_quoted():
     states = {"under_fault": True, "servers": {OLD: "down", NEW: "primary", "etcd": "down"}, "obstacles": ["it waits"]}
     errors = [replace(write(n), outcome="fail", said=said) for n, said in enumerate(["rare", "often", "often"], 1)]
-    said = told(a_round(errors, [Event(T0 + SECOND, STATES, states)]))
+    said = told(a_round(errors, [Event(T0 + SECOND, SERVER_STATES_EVENT, states)]))
     assert 'most frequent error (2 x) was "often"' in said
     assert f"{OLD} (down, by our fault); {NEW} (primary); etcd (down). It waits." in said
 
 
 def test_the_rounds_files_have_the_time_of_day(tmp_path):
     lost = write(1.25, OLD)
-    evidence.write_lost(tmp_path, [write(1), lost], {NEW: [lost.id]}, WallClock.of(CLOCK))
+    evidence.write_lost_writes(tmp_path, [write(1), lost], {NEW: [lost.id]}, WallClock.of_round(CLOCK))
     rows = (tmp_path / "lost-writes.csv").read_text().splitlines()
     assert rows[1:] == [f"2030-01-01T12:00:01.250+00:00,{lost.id},{lost.path},{OLD},{NEW}"]
     (tmp_path / "round.json").write_text(json.dumps(CLOCK))
-    write_lines(tmp_path / "timeline.jsonl", says(NEW, "primary", 5, 9))
-    evidence.write_events([tmp_path, tmp_path / "never-run"])
+    append_records(tmp_path / "timeline.jsonl", says(NEW, "primary", 5, 9))
+    evidence.write_event_logs([tmp_path, tmp_path / "never-run"])
     assert (tmp_path / "events.log").read_text() == f"2030-01-01T12:00:05.005+00:00 {NEW}: primary\n"
 
 

@@ -16,7 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import promises, verdicts
@@ -121,7 +121,7 @@ def ran(tmp_path, monkeypatch, key):
     cache = jinja2.FileSystemBytecodeCache(key.parent)
     monkeypatch.setattr(jinja2, "Environment", partial(jinja2.Environment, bytecode_cache=cache))
     monkeypatch.setattr(verdicts, "judge_experiment", judged)
-    monkeypatch.setattr(run.run_rates.default_load, "of", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.run_rates.default_load, "choose_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(run, "rollback", lambda _: [])
     monkeypatch.setattr(promises, "load", lambda *_: [*PROMISES])  # reading all of them takes long
     target = Target()
@@ -132,7 +132,7 @@ def ran(tmp_path, monkeypatch, key):
     def ran(case, name="run", chosen=KILL, baseline=None, ms=1000, also=()):
         def rounds(_target, folder, its, due, *_):
             (folder / due[0].folder).mkdir(parents=True)
-            run.write_round(folder, due[0], its)
+            run.write_round_facts(folder, due[0], its)
             words = case.first if folder.name == name else case.second
             (folder / chosen / "found.json").write_text(json.dumps([words or {}, ms]))
 
@@ -150,15 +150,15 @@ def ran(tmp_path, monkeypatch, key):
             return {"suite fails": 4, "interrupt": 130}.get(case.then, 0)
 
         @click.command()
-        @clear_errors
+        @one_line_errors
         def command():
             options = replace(case.options, rounds=1).settled()
             found = [*map(experiment.find, (chosen, *also))]
-            raise SystemExit(run.on(target, found, options, print, Earlier(baseline)))
+            raise SystemExit(run.run_experiments(target, found, options, print, Earlier(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
         monkeypatch.setattr(run.plugins, "every", lambda group: {"own": suite} if group == "suites" else every(group))
-        monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / name)
+        monkeypatch.setattr(run.run_folder, "reserve_folder", lambda _: tmp_path / name)
         return CliRunner().invoke(command, catch_exceptions=False)
 
     return ran

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import MACHINE, Event, read_events, write_lines
+from chaosblink.history import MACHINE_EVENT, Event, append_records, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide
@@ -38,8 +38,8 @@ def late(tmp_path_factory: pytest.TempPathFactory) -> Path:
     run = build(tmp_path_factory.mktemp("late"), ["redis-master-kill"], rounds=1, broken="slow")
     timeline = run / "redis-master-kill" / "round-01" / "timeline.jsonl"
     first, *_, last = read_events(timeline)
-    samples = [Event(at, MACHINE, {"work_us": 2.9 * REFERENCE_US}) for at in range(first.at, last.at, SECOND)]
-    write_lines(timeline, samples)
+    samples = [Event(at, MACHINE_EVENT, {"work_us": 2.9 * REFERENCE_US}) for at in range(first.at, last.at, SECOND)]
+    append_records(timeline, samples)
     history = timeline.with_name("history.jsonl")  # the synthetic run's servers hold the refused writes
     history.write_text(history.read_text().replace('"outcome":"fail"', '"outcome":"unknown"'))
     (run / "verdicts.json").unlink()  # a stored failure would stay

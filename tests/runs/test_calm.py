@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import MACHINE, OWN_LOAD, Event, write_lines
-from chaosblink.runs import headroom, streams, watch
-from chaosblink.runs.hold import timed_from_its_end
+from chaosblink.history import MACHINE_EVENT, USER_LOCUSTFILE_PATH, Event, append_records
+from chaosblink.runs import background_clients, headroom, service_monitor
+from chaosblink.runs.fault_hold import is_timed_from_fault_end
 from tests.support.fake_target import fake_target
 from tests.support.synthetic_history import T0, history
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -24,14 +24,14 @@ class Recording:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now, self.file, self.load = T0, folder / "history.jsonl", folder / "logins.jsonl"
-        for module in (watch, headroom):
+        for module in (service_monitor, headroom):
             monkeypatch.setattr(module, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
-        self.watch = watch.Watch([], folder / "applications.jsonl", self.load)
+        self.watch = service_monitor.ServiceMonitor([], folder / "applications.jsonl", self.load)
         self.watch.expect({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
 
     def goes_on(self, *pattern, ms=2) -> list[str]:
         operations = history(pattern, PATH, 100, self.now)
-        write_lines(self.file, [replace(op, end=op.start + ms * MS, reason="refused") for op in operations])
+        append_records(self.file, [replace(op, end=op.start + ms * MS, reason="refused") for op in operations])
         self.now += round(sum(seconds for _, seconds in pattern) * SECOND)
         return self.watch.troubles()
 
@@ -68,9 +68,9 @@ def test_after_a_fault_a_path_must_be_as_quick_as_before(recording):
 
 
 def test_a_rare_request_that_failed_must_succeed_again(recording):
-    requests = [replace(op, request="GET /") for op in history([("ok", 20)], OWN_LOAD, 500)]
+    requests = [replace(op, request="GET /") for op in history([("ok", 20)], USER_LOCUSTFILE_PATH, 500)]
     failed = replace(requests[1], request="POST /pay", outcome="fail", reason="HTTP 500")
-    write_lines(recording.file, [*requests, failed])
+    append_records(recording.file, [*requests, failed])
     [said] = recording.goes_on(("ok", 20))
     assert said == "the locustfile (POST /pay) has not succeeded since it failed: 1 x HTTP 500 (POST /pay)"
 
@@ -78,7 +78,7 @@ def test_a_rare_request_that_failed_must_succeed_again(recording):
 def test_a_line_that_is_half_written_is_read_later(tmp_path):
     file = tmp_path / "lines"
     file.write_text('{"old": 1}\n')
-    tail = watch.Tail(file)
+    tail = service_monitor.Tail(file)
     file.write_text('{"old": 1}\n{"a": 1}\n{"b"')
     assert [*tail.new_lines()] == [{"a": 1}]
     file.write_text('{"old": 1}\n{"a": 1}\n{"b": 2}\n')
@@ -89,14 +89,16 @@ def test_a_line_that_is_half_written_is_read_later(tmp_path):
 def unmet(recording, tmp_path):
     """A function that returns what a fault would still wait for."""
     experiment = SimpleNamespace(component="vault", name="vault-leader-kill")
-    clients = streams.Streams(fake_target(services=dict), tmp_path, experiment)
+    clients = background_clients.BackgroundClients(fake_target(services=dict), tmp_path, experiment)
     clients.watch = recording.watch
     return lambda: clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
 
 
 def test_a_platform_that_is_unwell_gets_no_fault(recording, unmet):
     recording.goes_on(("ok", 6), ("fail", 1))
-    with pytest.raises(watch.FailedBaseline, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"):
+    with pytest.raises(
+        service_monitor.FailedBaseline, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"
+    ):
         unmet()
 
 
@@ -127,7 +129,7 @@ def test_a_fault_waits_for_idle_cpu(recording, unmet, tmp_path):
 
     def with_idle(share: float) -> list[str]:
         times = range(recording.now, recording.now + 6 * SECOND, 250 * MS)
-        write_lines(timeline, [Event(at, MACHINE, {"work_us": 900, "idle": share}) for at in times])
+        append_records(timeline, [Event(at, MACHINE_EVENT, {"work_us": 900, "idle": share}) for at in times])
         recording.goes_on(("ok", 6))
         return unmet()
 
@@ -138,12 +140,12 @@ def test_a_fault_waits_for_idle_cpu(recording, unmet, tmp_path):
 def test_logins_between_two_experiments_are_kept_for_the_second(tmp_path):
     file, stopped = tmp_path / "history.jsonl", []
     file.write_text("".join(json.dumps({"due": due, "end": due + 5}) + "\n" for due in (80, 98, 120)))
-    interlude = streams.Interlude()
+    interlude = background_clients.LoginHandover()
     interlude.begin(SimpleNamespace(died=False, stop=lambda: stopped.append(True)), file, since=100)
     assert [line["due"] for line in interlude.end()] == [98, 120]
     assert (interlude.end(), stopped) == ([], [True])
 
 
 def test_only_a_fault_that_is_held_needs_its_window_after_its_end(tmp_path: Path) -> None:
-    assert timed_from_its_end(tmp_path, "redis-master-freeze")
-    assert not timed_from_its_end(tmp_path, "redis-master-kill")
+    assert is_timed_from_fault_end(tmp_path, "redis-master-freeze")
+    assert not is_timed_from_fault_end(tmp_path, "redis-master-kill")

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.experiments.options import Options
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.instances import Service
 from chaosblink.platforms import Target
 from chaosblink.report import conditions
@@ -39,7 +39,7 @@ def machine(monkeypatch):
     def become(cores, slowness=1.0, in_pod=False):
         monkeypatch.setattr(default_load, "allowed_cores", lambda: 1 if in_pod else cores)  # as a run's pod has
         monkeypatch.setattr(default_load.psutil, "cpu_count", lambda: cores)
-        monkeypatch.setattr(default_load, "slowness", lambda _: slowness)
+        monkeypatch.setattr(default_load, "measure_slowness", lambda _: slowness)
         monkeypatch.setattr(default_load.names, "in_pod", lambda: in_pod)
 
     return become
@@ -65,7 +65,7 @@ def machine(monkeypatch):
 )
 def test_the_load_follows_the_machine(machine, cores, slowness, in_pod, needs, pace, load):
     machine(cores, slowness, in_pod)
-    found = default_load.of(Unreachable(needs))
+    found = default_load.choose_rates(Unreachable(needs))
     assert (found.pace, found.arriving) == (pace, load)
     assert ("usual 22 requests a second, because this machine has little" in found.summary) == (0 < load < 22)
 
@@ -73,7 +73,7 @@ def test_the_load_follows_the_machine(machine, cores, slowness, in_pod, needs, p
 @pytest.mark.parametrize(("cores", "load"), [(2, 10), (4, 22)])
 def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
     machine(cores, in_pod=True)
-    assert default_load.of(Unreachable(), loses_a_node=True).arriving == load
+    assert default_load.choose_rates(Unreachable(), loses_a_node=True).arriving == load
 
 
 @pytest.mark.parametrize(
@@ -82,27 +82,27 @@ def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
 )
 def test_a_costly_password_hash_gets_fewer_logins(machine, cores, cost, interval_ms, load):
     machine(cores)
-    found = default_load.of(Unreachable(cost=cost))
+    found = default_load.choose_rates(Unreachable(cost=cost))
     assert (found.paths["login"].interval_ms, found.arriving) == (interval_ms, load)
 
 
 def test_servers_elsewhere_get_careful_rates_that_can_still_time_an_outage(machine):
     machine(64)
-    found = default_load.of(Unreachable(NO_ARRIVALS, cost="", local=False, paths=["cart"]))
+    found = default_load.choose_rates(Unreachable(NO_ARRIVALS, cost="", local=False, paths=["cart"]))
     assert ([rate.interval_ms for rate in found.paths.values()], found.users, found.arriving) == ([800, 400], 1, 0)
 
 
 def test_a_stated_pace_gets_the_usual_load_on_any_machine(machine):
     for cores in (0.4, 64):
         machine(cores)
-        assert default_load.of(Unreachable(settings={"rates": {"pace": 1}})).arriving == 22
+        assert default_load.choose_rates(Unreachable(settings={"rates": {"pace": 1}})).arriving == 22
 
 
 def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
-    samples = [Event(at, MACHINE, {"work_us": 2700 if at else 900}) for at in range(9)]
-    monkeypatch.setattr(default_load.specs, "observer", lambda *_: SimpleNamespace(processes={}))
+    samples = [Event(at, MACHINE_EVENT, {"work_us": 2700 if at else 900}) for at in range(9)]
+    monkeypatch.setattr(default_load.specs, "observer_spec", lambda *_: SimpleNamespace(processes={}))
     monkeypatch.setattr(default_load.machine, "_samples", lambda _: samples)
-    assert default_load.slowness(Unreachable()) == 3
+    assert default_load.measure_slowness(Unreachable()) == 3
 
 
 def stated(chosen):
@@ -128,19 +128,19 @@ def test_a_run_takes_the_rates_of_its_baseline(machine, then, now, deployed, loa
 
 def test_the_users_rates_win_over_those_of_the_baseline(machine):
     machine(2)
-    baseline = default_load.of(Unreachable())
+    baseline = default_load.choose_rates(Unreachable())
     assert with_baseline(baseline, Unreachable(), load="50").arriving == 50
     assert with_baseline(baseline, Unreachable(settings={"rates": {"logins": 1}})).paths["login"].interval_ms == 1000
 
 
 def test_a_baseline_at_a_share_of_the_capacity_gives_that_share(machine, monkeypatch):
     machine(2)
-    monkeypatch.setattr(run_rates.capacity, "measured", lambda *_: 300.0)
-    assert with_baseline(default_load.of(Unreachable()).under(100, 200), Unreachable()).arriving == 150
+    monkeypatch.setattr(run_rates.capacity, "measure_requests_per_s", lambda *_: 300.0)
+    assert with_baseline(default_load.choose_rates(Unreachable()).under(100, 200), Unreachable()).arriving == 150
 
 
 def test_rates_that_a_baseline_does_not_state_clearly_are_chosen_anew(machine):
     machine(2)
-    own = default_load.of(Unreachable())
+    own = default_load.choose_rates(Unreachable())
     unclear = {"login": "every 0 ms", "pace": "2 or 4", "Locust users": "many"}
-    assert rates.like(unclear, own) == replace(own, from_baseline=True)
+    assert rates.rates_like_baseline(unclear, own) == replace(own, from_baseline=True)

@@ -11,7 +11,7 @@ def test_only_a_probe_that_has_not_ended_is_reported(tmp_path, monkeypatch):
     for pause in ("QUIET_S", "AGAIN_S"):
         monkeypatch.setattr(health_check, pause, 0)
     said = []
-    waits = health_check._Waits(None, tmp_path, said.append)
+    waits = health_check._LongWaitReporter(None, tmp_path, said.append)
     for step in ({"type": "action", "name": "kill"}, {"type": "probe", "name": "vault is redundant"}):
         for control in (controls.before_activity_control, controls.after_activity_control):
             control(step)

@@ -87,7 +87,7 @@ def test_pytest_alone_checks_the_promises_in_the_order_of_the_seed() -> None:
     command += [f"--experiment={name}" for name in names]
     listed = subprocess.run(command, cwd=SUITES.parent, capture_output=True, text=True, check=True).stdout
     found = re.findall(r"\[(\w+(?:-leader)?-kill)-", listed)
-    drawn = plan.order(names, 1)
+    drawn = plan.shuffled_names(names, 1)
     assert drawn != names
     assert list(dict.fromkeys(found)) == drawn
     assert found == sorted(found, key=drawn.index), "all promises of an experiment together"

@@ -13,7 +13,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.runs import own_trouble
 from chaosblink.runs import round as rounds
 from chaosblink.runs.false_start import FalseStart
-from chaosblink.runs.own_trouble import Lookout, OwnTrouble
+from chaosblink.runs.own_trouble import RecorderWatchdog, RecordingDamaged
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
@@ -31,7 +31,7 @@ FULL = OSError(errno.ENOSPC, "No space left on device")
     ],
 )
 def test_a_recorder_that_dies_is_named(tmp_path: Path, script: str, may_exit: bool, said: str) -> None:
-    lookout = Lookout(tmp_path)
+    lookout = RecorderWatchdog(tmp_path)
     with lookout.add(ChildProcess("locust", ["sh", "-c", script], tmp_path / "log", may_exit=may_exit), "logins.jsonl"):
         trouble = until(lookout.look, 10, "it dies")
     assert trouble
@@ -39,18 +39,18 @@ def test_a_recorder_that_dies_is_named(tmp_path: Path, script: str, may_exit: bo
 
 
 def test_an_expected_end_is_no_trouble(tmp_path: Path) -> None:
-    lookout = Lookout(tmp_path)
+    lookout = RecorderWatchdog(tmp_path)
     lookout.add(ChildProcess("toolkit", ["false"], tmp_path / "log", may_exit=True)).wait(10)
     lookout.add(ChildProcess("writers", ["sleep", "60"], tmp_path / "log")).stop()
     assert lookout.look() is None
 
 
 def test_a_disk_that_was_full_between_two_looks_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lookout, answers = Lookout(tmp_path), [True, False]
-    monkeypatch.setattr(own_trouble, "has_room", lambda _: answers.pop() if answers else True)
+    lookout, answers = RecorderWatchdog(tmp_path), [True, False]
+    monkeypatch.setattr(own_trouble, "has_disk_space", lambda _: answers.pop() if answers else True)
     with lookout.watching_disk():
         until(lambda: not answers, 10, "the disk is tried twice")
-    with pytest.raises(OwnTrouble, match="our own disk was full"):
+    with pytest.raises(RecordingDamaged, match="our own disk was full"):
         lookout.check()
 
 
@@ -65,11 +65,11 @@ def test_a_write_is_tried_again_only_if_the_disk_was_full(tmp_path: Path) -> Non
             raise text_files.unwritten(tmp_path, error) from None
         (tmp_path / "written").touch()
 
-    own_trouble.with_room(tmp_path, write)
+    own_trouble.retry_if_disk_full(tmp_path, write)
     assert (tmp_path / "written").exists()
     errors.append(OSError(errno.EROFS, "Read-only file system"))
     with pytest.raises(PlatformError, match="Read-only"):
-        own_trouble.with_room(tmp_path, write)
+        own_trouble.retry_if_disk_full(tmp_path, write)
 
 
 def test_torn_lines_are_skipped_and_removed(tmp_path: Path) -> None:
@@ -83,5 +83,5 @@ def test_torn_lines_are_skipped_and_removed(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("error", "raised"), [(FULL, FalseStart), (ValueError("a bug"), ValueError)])
 def test_only_our_own_trouble_starts_a_round_again(tmp_path: Path, error: Exception, raised: type[Exception]) -> None:
     planned = PlannedRound("kill", 1, "kill/round-01", 1, 1, 0, "")
-    with pytest.raises(raised), rounds._restarted_after_trouble(Lookout(tmp_path), tmp_path, planned):
+    with pytest.raises(raised), rounds._false_start_if_recording_fails(RecorderWatchdog(tmp_path), tmp_path, planned):
         raise error

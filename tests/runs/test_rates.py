@@ -21,11 +21,11 @@ from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs import rates, run_rates, trial
-from chaosblink.runs.rates import Cost, Rates
+from chaosblink.runs import rates, run_rates, trial_clients
+from chaosblink.runs.rates import PathCost, Rates
 from chaosblink.system.text_files import FileError
 
-USUAL = {"login": Cost(200, 40), "postgresql/fresh": Cost(100, None), "redis/fresh": Cost(25, None)}
+USUAL = {"login": PathCost(200, 40), "postgresql/fresh": PathCost(100, None), "redis/fresh": PathCost(25, None)}
 QUIET = 2.6
 PATHS = [
     workload.login_path(),
@@ -42,7 +42,7 @@ def factors(chosen: Rates) -> dict[str, float]:
 
 
 def test_a_quiet_machine_keeps_the_usual_rates() -> None:
-    chosen = rates.chosen(USUAL, QUIET, {})
+    chosen = rates.default_rates(USUAL, QUIET, {})
     assert (factors(chosen), chosen.users, chosen.think_s) == ({}, 2, 1)
 
 
@@ -55,36 +55,36 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
     ],
 )
 def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, why: str) -> None:
-    chosen = rates.chosen(USUAL, spare_cores, {})
+    chosen = rates.default_rates(USUAL, spare_cores, {})
     assert (factors(chosen), chosen.users) == ({path.path: 2 for path in PATHS}, 1)
     assert f"We probe less often, {why}." in chosen.summary
 
 
 def test_a_machine_without_spare_cores_gets_a_quarter_of_the_load() -> None:
-    chosen = rates.chosen(USUAL, 0.2, {})
+    chosen = rates.default_rates(USUAL, 0.2, {})
     assert {factors(chosen)[path] for path in ("login", "postgresql/fresh", "redis-2/persistent")} == {4}
     assert "We probe less often, because this machine has little CPU to spare." in chosen.summary
 
 
 def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_outage() -> None:
     paths = [PathSpec("vault/patient", 100, 1000), PathSpec("vault/read", 400, 2000), PathSpec("vault/read", 250, 2000)]
-    assert [path.interval_ms for path in rates.chosen({}, 0, {}).applied(paths)] == [200, 800, 1000]
+    assert [path.interval_ms for path in rates.default_rates({}, 0, {}).applied(paths)] == [200, 800, 1000]
 
 
 def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
-    chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, QUIET, {})
+    chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, QUIET, {})
     assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)
     assert (chosen.users, chosen.think_s) == (1, 3.2)
     assert "hash of 1000 ms (`bcrypt_cost`). An outage of logins under 3.2 s can be missed." in chosen.summary
 
 
 def test_the_slowest_pace_can_still_time_the_mail() -> None:
-    paths = rates.chosen(USUAL, 0, {}).applied(workload.focus_paths("dovecot", 1))
+    paths = rates.default_rates(USUAL, 0, {}).applied(workload.focus_paths("dovecot", 1))
     assert max(each.interval_ms for each in paths) <= 1000
 
 
 def test_the_slowest_logins_never_overlap() -> None:
-    [login] = rates.chosen({"login": Cost(200, 5000)}, QUIET, {}).applied([workload.login_path()])
+    [login] = rates.default_rates({"login": PathCost(200, 5000)}, QUIET, {}).applied([workload.login_path()])
     assert login.deadline_ms < login.interval_ms == 6400
 
 
@@ -97,7 +97,7 @@ def test_given_rates_win_over_the_usual_ones(tmp_path: Path) -> None:
     )
     assert not parts
     for settings in (parts.content, values):
-        chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, None, settings)
+        chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, None, settings)
         assert [rate.interval_ms for rate in chosen.paths.values()] == [2000, 50, 50]
         assert (chosen.users, chosen.pace) == (3, 1)
 
@@ -113,13 +113,13 @@ def test_impossible_rates_are_refused(tmp_path: Path, wrong: str) -> None:
 
 
 def test_the_rounds_use_the_rates_in_run_json(tmp_path: Path) -> None:
-    chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, 0.3, {"rates": {"users": 4}})
+    chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, 0.3, {"rates": {"users": 4}})
     (tmp_path / "run.json").write_text(json.dumps(chosen.facts()))
-    assert rates.of_run(tmp_path) == chosen
+    assert rates.recorded_rates(tmp_path) == chosen
 
 
 def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path) -> None:
-    first = rates.chosen(USUAL | {"login": Cost(200, 300)}, QUIET, {})
+    first = rates.default_rates(USUAL | {"login": PathCost(200, 300)}, QUIET, {})
     (tmp_path / "first").mkdir()
     (tmp_path / "first/run.json").write_text(json.dumps(first.facts()))
     unused: Any = None
@@ -174,5 +174,5 @@ def serving(takes_s: float, status: int) -> Iterator[tuple[str, list[str]]]:
 def test_a_trial_hardly_tries_a_path(tmp_path, takes_s, status, is_served):
     with serving(takes_s, status) as (url, asked):
         told, path = own_path(tmp_path, url=url)
-        assert asyncio.run(trial.is_served(told, PathSpec(path.path, 200, 500))) == is_served
-    assert len(asked) == trial.TRIES
+        assert asyncio.run(trial_clients.is_served(told, PathSpec(path.path, 200, 500))) == is_served
+    assert len(asked) == trial_clients.TRIES

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 from chaosblink.components.server import Redundancy
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.runs import rejoining
@@ -20,8 +20,8 @@ def test_the_servers_are_asked_from_the_end_of_the_last_fault_until_they_are_red
     own = Experiment("mine", Path("mine.yaml"), {}, component="redis")
 
     def marked(*events):
-        with rejoining.timed(target, own, timeline, lambda _, **said: marks.append(said["redundant"])):
-            write_lines(timeline, [Event(0, "fault", {"event": each}) for each in events])
+        with rejoining.recording_redundancy(target, own, timeline, lambda _, **said: marks.append(said["redundant"])):
+            append_records(timeline, [Event(0, "fault", {"event": each}) for each in events])
         return marks
 
     assert marked("bitten", "reverted", "bitten") == []

@@ -8,7 +8,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.runs import rule_verdicts
-from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
 from tests.support import synthetic_run
 
 
@@ -22,7 +22,7 @@ def rule(status):
 )
 def test_a_rule_decides_a_run_whose_promises_are_kept(tmp_path, status, word, code):
     run = synthetic_run.build(tmp_path / "run", ["vault-leader-kill"], rounds=1)
-    rule_verdicts.store([rule(status)], "chaosblink conformance", run)
+    rule_verdicts.write_verdicts([rule(status)], "chaosblink conformance", run)
     publish(run)
     outcome = decide(run)
     assert (outcome.word, outcome.code, outcome.failing) == (word, code, ["conformance/redis-persistence"] * code)
@@ -31,17 +31,17 @@ def test_a_rule_decides_a_run_whose_promises_are_kept(tmp_path, status, word, co
 def test_a_rule_that_soon_holds_is_not_broken(monkeypatch):
     readings, said = iter([[rule(UNKNOWN)], [rule(PASS)]]), []
     monkeypatch.setattr(rule_verdicts, "apply_rules", lambda _: next(readings))
-    assert rule_verdicts.read(Target(), said.append) == [rule(PASS)]
+    assert rule_verdicts.apply_until_settled(Target(), said.append) == [rule(PASS)]
     assert said == ["waiting up to 15 s for these rules to hold: redis-persistence"]
 
 
 def test_a_test_is_decided_by_its_own_assertions_even_in_a_job(monkeypatch, tmp_path):
-    monkeypatch.delenv(PYTEST, raising=False)
+    monkeypatch.delenv(PYTEST_PID_VARIABLE, raising=False)
     monkeypatch.setattr(rule_verdicts, "in_pod", lambda: True)
     monkeypatch.setattr(rule_verdicts, "MOUNTED", tmp_path)
     assert rule_verdicts.are_wanted()
     with monkeypatch.context() as started_by_a_test:
-        started_by_a_test.setenv(PYTEST, "")
+        started_by_a_test.setenv(PYTEST_PID_VARIABLE, "")
         assert not rule_verdicts.are_wanted()
     (tmp_path / "values").mkdir()
     (tmp_path / "values" / names.WITHOUT_RULES).touch()

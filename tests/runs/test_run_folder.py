@@ -28,29 +28,29 @@ def test_the_run_folder_is_valid_from_another_working_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    assert run_folder.place("local").parent == tmp_path / "reports/runs"
+    assert run_folder.reserve_folder("local").parent == tmp_path / "reports/runs"
 
 
 def test_a_removed_folder_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     tmp_path.rmdir()
     with pytest.raises(PlatformError, match="go to another"):
-        run_folder.place("local")
+        run_folder.reserve_folder("local")
 
 
 def test_runs_of_the_same_second_get_folders_of_their_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with ThreadPoolExecutor(8) as scripts:
-        folders = list(scripts.map(run_folder.place, ["local"] * 40))
+        folders = list(scripts.map(run_folder.reserve_folder, ["local"] * 40))
     assert len(set(folders)) == 40
     assert all(folder.is_dir() for folder in folders)
 
 
 def test_a_run_that_did_not_begin_leaves_no_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    empty, used = run_folder.place("local"), run_folder.place("local")
+    empty, used = run_folder.reserve_folder("local"), run_folder.reserve_folder("local")
     (used / "run.json").write_text("{}")
-    assert (run_folder.begun(empty), run_folder.begun(used)) == (False, True)
+    assert (run_folder.keep_unless_empty(empty), run_folder.keep_unless_empty(used)) == (False, True)
     assert list((tmp_path / "reports/runs").iterdir()) == [used]
 
 
@@ -64,17 +64,17 @@ def test_a_file_where_the_folder_should_be(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.chdir(tmp_path)
     (tmp_path / "reports").write_text("")
     with pytest.raises(PlatformError, match="reports is not a folder"):
-        run_folder.check_parent()
+        run_folder.check_can_write_runs()
     with pytest.raises(PlatformError, match="there is a file where a folder should be"):
-        run_folder.place("local")
+        run_folder.reserve_folder("local")
 
 
 def test_a_full_disk_is_detected_before_anything_starts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=400_000))
     with pytest.raises(PlatformError, match=r"reports/runs: 0 MB of disk space are left.*remove old runs"):
-        run_folder.check_parent()
+        run_folder.check_can_write_runs()
     assert not list(tmp_path.iterdir())
 
 
@@ -97,7 +97,7 @@ def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[
     ],
 )
 def test_the_command_is_recorded_without_secrets(typed: str, recorded: str) -> None:
-    assert run_folder._command(typed.split()) == recorded
+    assert run_folder._redacted_command_line(typed.split()) == recorded
 
 
 def test_a_folder_that_child_processes_would_misread_is_refused(
@@ -105,10 +105,10 @@ def test_a_folder_that_child_processes_would_misread_is_refused(
 ) -> None:
     (tmp_path / "jürgen").mkdir()
     monkeypatch.chdir(tmp_path / "jürgen")
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     monkeypatch.setattr("sys.getfilesystemencoding", lambda: "iso8859-1")
     with pytest.raises(PlatformError, match="needs a UTF-8 locale"):
-        run_folder.check_parent()
+        run_folder.check_can_write_runs()
 
 
 def test_a_run_records_the_versions_of_its_client_libraries(tmp_path: Path) -> None:

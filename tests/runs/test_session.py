@@ -47,14 +47,14 @@ class Rounds:
             if self.refused:
                 raise PlatformError(self.refused)
             self.done.append((chosen.name, each.round))
-            run.write_round(folder, each, chosen)
+            run.write_round_facts(folder, each, chosen)
 
 
 @pytest.fixture
 def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
-    monkeypatch.setattr(run.run_rates.default_load, "of", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.run_rates.default_load, "choose_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(attempts, "due", lambda *_: {})
     return made
@@ -77,7 +77,7 @@ def session(rounds: Rounds, tmp_path: Path) -> run.Session:
 
 
 def test_the_run_follows_the_seeded_plan(session: run.Session, rounds: Rounds) -> None:
-    drawn = plan.order(["edge-kill", "vault-leader-kill"], 5)
+    drawn = plan.shuffled_names(["edge-kill", "vault-leader-kill"], 5)
     assert session.experiments == [*drawn, "node-kill"]
     for name in session.experiments * 2:  # the second time nothing is run
         session.recording(name)
@@ -90,8 +90,8 @@ def test_a_report_written_during_the_run_is_replaced(
 ) -> None:
     publish(session.folder)
     early = (session.folder / "verdicts.json").read_text()
-    monkeypatch.setattr(run, "opened", lambda *_: nullcontext(session))
-    run._once(session._target, CHOSEN, Options(), session.folder)
+    monkeypatch.setattr(run, "open_session", lambda *_: nullcontext(session))
+    run._run_once(session._target, CHOSEN, Options(), session.folder)
     assert rounds.done
     assert (session.folder / "verdicts.json").read_text() != early
 
@@ -156,8 +156,8 @@ def test_after_our_own_trouble_new_clients_go_on_and_the_round_is_repeated_at_mo
         for each in due:
             rounds(target, folder, chosen, [each])
             if each.round in spoilt:
-                run.write_round(folder, each, chosen, own_trouble={"why": "it died", "since": 0, "damaged": []})
-                raise run.OwnTrouble("it died")
+                run.write_round_facts(folder, each, chosen, own_trouble={"why": "it died", "since": 0, "damaged": []})
+                raise run.RecordingDamaged("it died")
 
     monkeypatch.setattr(run, "run_rounds", troubled)
     monkeypatch.setattr(attempts, "due", DUE)
@@ -205,7 +205,10 @@ def test_only_an_error_before_the_fault_on_a_saturated_machine_is_a_false_start(
     monkeypatch.setattr(false_start, "waited_us", iter(waited).__next__)
     if released:
         (tmp_path / "go").touch()
-    with pytest.raises(PlatformError, match="no steady state") as raised, false_start.noticed(tmp_path / "go"):
+    with (
+        pytest.raises(PlatformError, match="no steady state") as raised,
+        false_start.raising_if_cpu_saturated(tmp_path / "go"),
+    ):
         raise PlatformError("no steady state")
     assert isinstance(raised.value, false_start.FalseStart) == excused
 
@@ -290,7 +293,7 @@ def starving(rounds: Rounds, after: int, monkeypatch: pytest.MonkeyPatch) -> lis
     def starved(target: Any, folder: Path, chosen: Any, due: list[PlannedRound], *_: Any) -> None:
         for each in due:
             if len(rounds.done) >= after:
-                tries.append(run.rates.of_run(folder).pace)
+                tries.append(run.rates.recorded_rates(folder).pace)
                 raise false_start.FalseStart("logins time out", slowness=4.2)
             rounds(target, folder, chosen, [each])
 
@@ -304,7 +307,7 @@ def test_a_machine_that_is_too_small_stops_the_run_and_the_load_never_changes(
     tries = starving(rounds, 1, monkeypatch)
     session._target.lighter = lambda: "--set mail.enabled=false"
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])
-    assert tries == [run.rates.FULL] * 3
+    assert tries == [run.rates.FULL_PACE] * 3
     assert {len(each.measured.rounds) for each in first} == {1}
     assert {each.verdict for each in second} == {"not run"}
     [stopped] = [each for each in verdicts.judge(session.folder) if each.verdict == "not timed"]

@@ -8,10 +8,10 @@ from dataclasses import make_dataclass
 from pathlib import Path
 from types import SimpleNamespace
 
-from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.recording.files import APPLICATIONS
-from chaosblink.runs.stream_sharing import RoundSpan, share_out
-from chaosblink.runs.streams import Streams
+from chaosblink.runs.background_clients import BackgroundClients
+from chaosblink.runs.round_slicing import RoundSpan, copy_into_rounds
 from tests.support.fake_target import fake_target
 
 
@@ -28,7 +28,7 @@ def shared(tmp_path: Path, spans: list[RoundSpan], operations: list[tuple[int, i
     folders = [tmp_path / f"round-{number}" for number in range(len(spans))]
     for folder in folders:
         folder.mkdir()
-    share_out(streams, dict(zip(folders, spans, strict=True)), ended=1000)
+    copy_into_rounds(streams, dict(zip(folders, spans, strict=True)), ended=1000)
     return [logins(folder) for folder in folders]
 
 
@@ -50,15 +50,17 @@ def test_no_round_no_file(tmp_path: Path) -> None:
 
 def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, monkeypatch):
     stored = ["stock-not-logged-yet"]
-    monkeypatch.setattr("chaosblink.runs.streams.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)])
+    monkeypatch.setattr(
+        "chaosblink.runs.background_clients.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)]
+    )
     monkeypatch.setattr("chaosblink.clients.stores.written_to", lambda _: [])
-    clients = Streams(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
+    clients = BackgroundClients(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
     clients.spec = make_dataclass("Spec", ["paths", "instances"])([], [])
     (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)
 
     def write(name):
         stored.append(name)
-        write_lines(file, [Operation("vault/hvac", "write", name, *[time.monotonic_ns()] * 3, "ok")])
+        append_records(file, [Operation("vault/hvac", "write", name, *[time.monotonic_ns()] * 3, "ok")])
 
     clients.count_from_here()
     for number in (1, 2):
@@ -71,13 +73,13 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
 
 
 def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
-    clients = Streams(SimpleNamespace(), tmp_path, SimpleNamespace(component="vault", name="kill"))
+    clients = BackgroundClients(SimpleNamespace(), tmp_path, SimpleNamespace(component="vault", name="kill"))
     clients.spec, times = SimpleNamespace(paths=[]), []
     first, second = tmp_path / "round-1", tmp_path / "round-2"
 
     def log_in():
         times.append(now := time.monotonic_ns())
-        write_lines(tmp_path / "history.jsonl", [Operation("login", "login", "", now, now, now, "ok")])
+        append_records(tmp_path / "history.jsonl", [Operation("login", "login", "", now, now, now, "ok")])
 
     clients.count_from_here()
     for folder in (first, second):
@@ -85,5 +87,5 @@ def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
         clients.outside_rounds(log_in)
         log_in()
         clients.recovered(folder, time.monotonic_ns(), normal=False)
-    share_out(tmp_path, clients._spans, time.monotonic_ns())
+    copy_into_rounds(tmp_path, clients._spans, time.monotonic_ns())
     assert (logins(first), logins(second)) == ([times[1]], [times[3]])

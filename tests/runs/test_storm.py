@@ -10,7 +10,7 @@ from chaosblink.cli import main
 from chaosblink.clients.spec import Service, Spec
 from chaosblink.experiments import experiment, plan, resolver, storm_plan
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.storm_plan import Drawn, Wave, draw
+from chaosblink.experiments.storm_plan import DrawnFault, Wave, draw_waves
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.store import Redis
 from chaosblink.runs import storm
@@ -20,7 +20,7 @@ IN_STORMS = {"kill", "pause", "isolate", "delay", "packet-loss", "slow-disk", "f
 
 
 def test_a_seed_gives_the_waves_of_earlier_releases():
-    assert [*map(str, draw(1, 150, {}))] == [
+    assert [*map(str, draw_waves(1, 150, {}))] == [
         "wave 1 at 0 s, for 6 s: isolate redis/master and pause vault/leader",
         "wave 2 at 30 s, for 9 s: clock-jump vault/leader seconds=300 and kill postgresql/primary stays_down=true",
         "wave 3 at 60 s, for 9 s: isolate redis/master outbound=false and delay postgresql/standby ms=100",
@@ -31,8 +31,8 @@ def test_a_seed_gives_the_waves_of_earlier_releases():
 
 def test_five_minutes_have_every_fault_and_never_two_in_one_store():
     for seed in range(100):
-        waves = draw(seed, 300, {})
-        assert waves == draw(seed, 600, {})[:10] != draw(seed + 1, 300, {})
+        waves = draw_waves(seed, 300, {})
+        assert waves == draw_waves(seed, 600, {})[:10] != draw_waves(seed + 1, 300, {})
         assert {each.fault for wave in waves for each in wave.faults} == IN_STORMS
         assert all(len({each.victim.partition("/")[0] for each in wave.faults}) == 2 for wave in waves)
 
@@ -43,10 +43,12 @@ def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
         kind="local",
         cannot=lambda fault: "loopback" if fault == "isolate" else "",
     )
-    waves = draw(1, 300, storm_plan.left_out(target))
+    waves = draw_waves(1, 300, storm_plan.refused_faults(target))
     assert {each.fault for wave in waves for each in wave.faults} == {"kill", "pause"}
-    assert "\nisolate is not run: loopback\n" in storm_plan.described(target, 1, 300, "")
-    assert resolver.in_place("kubernetes", [experiment.find("storm")]) == {"storm": "a storm needs a local platform"}
+    assert "\nisolate is not run: loopback\n" in storm_plan.plan_text(target, 1, 300, "")
+    assert resolver.refusals_by_platform_kind("kubernetes", [experiment.find("storm")]) == {
+        "storm": "a storm needs a local platform"
+    }
 
 
 def test_a_patient_writer_stays_with_the_leader_of_every_store_that_a_wave_may_hit(monkeypatch):
@@ -61,9 +63,9 @@ def test_a_patient_writer_stays_with_the_leader_of_every_store_that_a_wave_may_h
 
 def test_the_printed_command_replays_the_same_round(monkeypatch):
     def planned(options):
-        (chosen,) = experiment.chosen(options, pytest.fail)
+        (chosen,) = experiment.choose_installed(options, pytest.fail)
         assert chosen.content["method"][0]["provider"]["arguments"] == {"seconds": 60, "recovers_within": 90}
-        return plan.make([chosen], options)
+        return plan.plan_rounds([chosen], options)
 
     first, again = planned(Options(storm=60, seed=7)), []
     monkeypatch.setattr("blinkchamber.runs.run.run", lambda _, options, *__: again.extend(planned(options)))
@@ -82,5 +84,5 @@ def test_a_wave_whose_fault_fails_is_undone(monkeypatch):
     undone, target = [], fake_target(kind="kubernetes", cannot=lambda _: "")
     monkeypatch.setattr(storm, "rollback", undone.append)
     with pytest.raises(faults.FaultError, match="needs a local platform"):
-        storm._carry_out(target, Wave(1, [Drawn("clock-jump", "vault/leader")], 6, 1))
+        storm._carry_out(target, Wave(1, [DrawnFault("clock-jump", "vault/leader")], 6, 1))
     assert undone == [target]

@@ -41,7 +41,7 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     kill = {"type": "python", "module": "chaosblink.actions", "func": "kill", "arguments": {"victim": "vault/leader"}}
     theirs = {"type": "python", "module": "told_the_team", "arguments": {"token": f"{SECRET}-too"}}
     content = {
-        "controls": [{"name": "theirs", "provider": theirs}, {"name": "ours", "provider": experiment.CONTROL}],
+        "controls": [{"name": "theirs", "provider": theirs}, {"name": "ours", "provider": experiment.OUR_CONTROL}],
         "title": "Mine",
         "description": "N/A",
         "secrets": {"portal": {"token": SECRET}},

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.locations import CHART, SUITES
-from chaosblink.experiments.methods import completed
+from chaosblink.experiments.methods import with_all_steps
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.system.locations import ROOT
@@ -161,4 +161,4 @@ def test_shorter_waits_leave_the_default_experiments_usable(tmp_path: Path) -> N
     (defect,) = catalog.load(["pgpool-writes-to-standby"]).values()
     planting._shorten(defect, tmp_path)
     assert f"within: {defect.wait_s}" in described.read_text()
-    assert completed(read_yaml(tmp_path / f"experiments/{defect.experiment}.yaml"))["method"]
+    assert with_all_steps(read_yaml(tmp_path / f"experiments/{defect.experiment}.yaml"))["method"]

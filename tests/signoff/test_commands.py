@@ -216,11 +216,11 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     monkeypatch.setattr("blinkchamber.lifecycle.cluster_life.selected_cluster", lambda _: in_cluster and cluster)
     monkeypatch.setattr("blinkchamber.runs.run.running_platform", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr(
-        "chaosblink.runs.run.opened",
+        "chaosblink.runs.run.open_session",
         lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, usual_rounds=list)),
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
-    monkeypatch.setattr(run_folder, "place", lambda _: new)
+    monkeypatch.setattr(run_folder, "reserve_folder", lambda _: new)
     assert "WORSE: 1 figure got worse" in call(
         1, "run", EXPERIMENT, "--rounds=1", "--baseline", old, "--history", runs / "all.jsonl"
     )

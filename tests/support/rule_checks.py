@@ -22,7 +22,9 @@ class Rules:
         return written(self.folder, self.content)
 
     def results(self, before=()):
-        with conformance_command._opened("test", self.file, conformance_command._with_rules(self.file)) as (target, _):
+        with conformance_command._open_read_only(
+            "test", self.file, conformance_command._entries_with_rules(self.file)
+        ) as (target, _):
             return {each.rule: each for each in apply_rules(target, before=before)}
 
     def until(self, rule, status):

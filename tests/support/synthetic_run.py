@@ -9,7 +9,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from chaosblink.history import Event, FinalRead, Operation, Transfer, write_lines
+from chaosblink.history import Event, FinalRead, Operation, Transfer, append_records
 from chaosblink.recording.files import APPLICATIONS, METRICS, SESSIONS, TRANSFERS
 from tests.support.synthetic_breakage import BREAKAGES, Recording, break_folder
 from tests.support.synthetic_scenarios import (
@@ -99,13 +99,13 @@ def write(folder: Path, recording: Recording, spoil: str | None = None) -> Path:
     target = folder / recording.scenario.name / f"round-{recording.number:02d}"
     (target / "logs").mkdir(parents=True)
     _dump(target / "round.json", recording.round)
-    write_lines(target / "history.jsonl", recording.operations)
-    write_lines(target / "timeline.jsonl", sorted(recording.events, key=lambda event: event.at))
-    write_lines(target / "final_reads.jsonl", recording.reads)
-    write_lines(target / APPLICATIONS, recording.applications)
-    write_lines(target / SESSIONS, recording.sessions)
-    write_lines(target / METRICS, metrics(recording))
-    write_lines(target / TRANSFERS, transfers(recording))
+    append_records(target / "history.jsonl", recording.operations)
+    append_records(target / "timeline.jsonl", sorted(recording.events, key=lambda event: event.at))
+    append_records(target / "final_reads.jsonl", recording.reads)
+    append_records(target / APPLICATIONS, recording.applications)
+    append_records(target / SESSIONS, recording.sessions)
+    append_records(target / METRICS, metrics(recording))
+    append_records(target / TRANSFERS, transfers(recording))
     _write_logins(target / "logins.jsonl", recording)
     _dump(target / "journal.json", _journal(recording))
     for instance in recording.round["victims"]:

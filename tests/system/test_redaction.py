@@ -5,7 +5,7 @@ import json
 import pytest
 
 from chaosblink.experiments import plan
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.platforms.file import urls
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.runs import evidence
@@ -93,7 +93,7 @@ def test_the_place_of_a_secret_is_no_secret():
 def test_files_get_no_secret_and_stay_valid(tmp_path):
     redaction.remember(secret := 'Ex"am\\ple<20')
     text_files.write_text(tmp_path / "a.json", json.dumps({"text": secret}))
-    write_lines(tmp_path / "b.jsonl", [Event(1, "mark", {"text": secret})])
+    append_records(tmp_path / "b.jsonl", [Event(1, "mark", {"text": secret})])
     (tmp_path / "c.json").write_text(json.dumps({"text": secret}))
     evidence.remove_secrets([tmp_path / "c.json"])
     a, b, c = (json.loads(file.read_text()) for file in sorted(tmp_path.iterdir()))

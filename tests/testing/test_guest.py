@@ -12,7 +12,7 @@ from chaosblink.injection.journal import awaited
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.recording.files import HOLD
-from chaosblink.runs import for_pytest, hold
+from chaosblink.runs import fault_hold, for_pytest
 
 CONFTEST = """
 import pytest
@@ -66,9 +66,9 @@ def test_a_block_is_refused_before_any_server_is_touched(monkeypatch, tmp_path, 
 
 def test_a_fault_lasts_until_the_block_ends_although_every_client_is_served(monkeypatch, tmp_path):
     monkeypatch.setenv(for_pytest.BLOCK, str(tmp_path))
-    monkeypatch.setattr(hold, "LOOK_EVERY_S", 0)
+    monkeypatch.setattr(fault_hold, "LOOK_EVERY_S", 0)
     awaited(tmp_path / HOLD).touch()
-    held = hold.Hold(tmp_path, SimpleNamespace(unserved=lambda *_: []), bound_s=1, slowest_ms=50)
+    held = fault_hold.FaultHold(tmp_path, SimpleNamespace(unserved=lambda *_: []), bound_s=1, slowest_ms=50)
     held.tend()
     assert (tmp_path / for_pytest.UNSERVED).read_text() == "[]"
     assert not (tmp_path / HOLD).exists()

@@ -20,7 +20,7 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.components import names
 from chaosblink.components.tls import trust
-from chaosblink.instances import entrances
+from chaosblink.instances import split_hosts
 
 __all__ = ["Addresses", "session", "trust"]
 
@@ -44,7 +44,7 @@ class Addresses(AbstractResolver):
             ResolveResult(
                 hostname=host, host=address, port=own_port, family=family, proto=0, flags=socket.AI_NUMERICHOST
             )
-            for name, own_port in entrances(hosts, port)  # splits `a,b:8443`
+            for name, own_port in split_hosts(hosts, port)  # splits `a,b:8443`
             for address in names.addresses(name)  # from a cache that a thread keeps fresh
         ]
         if not results:
@@ -65,7 +65,7 @@ def session(
     available, which errs on the side of unknown.
     """
     if isinstance(address, str):
-        names.prepare(*(host for host, _ in entrances(address)))  # resolve them now, and not during a request
+        names.prepare(*(host for host, _ in split_hosts(address)))  # resolve them now, and not during a request
         address = turns(address)
     connector = aiohttp.TCPConnector(
         resolver=Addresses(address),

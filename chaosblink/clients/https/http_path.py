@@ -22,7 +22,7 @@ from chaosblink.clients.connections import Attempt, Path, Refused
 from chaosblink.clients.https.account import Account
 from chaosblink.clients.https.request import ANSWER, MAIN, Mismatch, Reply, Request, merged_headers, new_id, requests_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import READ_BACK, Outcome, store_of
+from chaosblink.history import READ_BACK_KEY, Outcome, store_of
 from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, LOCATION, LOGIN
 
 LOGGED_OUT = (302, 303, 307, 401, 403)
@@ -76,7 +76,7 @@ class HttpPath(Path):
         self.account = Account(service)
         self._requests = requests_of(service, self.account.trust)
         self._main = self._requests[MAIN]
-        self.read_back = self._requests.get(READ_BACK)
+        self.read_back = self._requests.get(READ_BACK_KEY)
         self.assigned = self.read_back.uses(ASSIGNED) if self.read_back else []
         """The placeholders of `read_back` that the answer to a write fills in."""
         self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
@@ -109,7 +109,7 @@ class HttpPath(Path):
         may_be_blank_record = self._echoes and not echoes_id
         for placeholder, value in values.items():
             if not value or (value == "0" and may_be_blank_record):
-                why = f"the answer has no {placeholder}, which `{READ_BACK}` needs"
+                why = f"the answer has no {placeholder}, which `{READ_BACK_KEY}` needs"
                 raise self._refused(attempt, "the id is missing", why)
         if self.read_back:
             # Without an expected text, only its words can later show that this answer was really an error page.

@@ -26,7 +26,7 @@ from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.http_path import HttpPath
 from chaosblink.clients.https.request import LONGEST_ANSWER, new_id
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, Operation, read_operations, store_of
+from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX, FinalRead, Operation, read_operations, store_of
 from chaosblink.platforms.file.path_keys import FINDS_OLD, GONE
 from chaosblink.recording.files import HISTORY
 
@@ -133,7 +133,7 @@ class ReadBack:
         for placeholder, value in values.items():
             without_query = value.partition("?")[0]
             details.append(f"{placeholder} was {quotes.safe(without_query, self._client.account.secrets)}")
-        details.append(f"`{READ_BACK}` got {self._answers[write_id]}")
+        details.append(f"`{READ_BACK_KEY}` got {self._answers[write_id]}")
         return f"{write_id}: {', '.join(details)}"
 
     async def _missing(self, ids: list[str]) -> list[str]:
@@ -183,7 +183,7 @@ class ReadBack:
             raise Unreadable("the id that the server gave a write was not recorded")
         attempt = Attempt(write_id, due=0, start=0, deadline_s=0)  # it only carries the id
         try:
-            reply = await asyncio.wait_for(self._client.ask(READ_BACK, attempt, values), self._deadline_s)
+            reply = await asyncio.wait_for(self._client.ask(READ_BACK_KEY, attempt, values), self._deadline_s)
         except Refused:
             raise Unreadable(self._client.last_refusal) from None
         except NO_ANSWER as error:  # its text may have the URL, and with it a secret
@@ -210,7 +210,7 @@ async def problem(client: HttpPath, path: PathSpec) -> str:
         if client.read_back:
             await ReadBack(client, path, LATE_S).prove()
     except Unreadable as error:
-        return f"{READ_BACK}: {error}"
+        return f"{READ_BACK_KEY}: {error}"
     return ""
 
 
@@ -230,7 +230,7 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     except Unreadable as error:
         held_ids = []
         unproven = {}
-        why_unreadable = f"{READ_BACK}: {error}"
+        why_unreadable = f"{READ_BACK_KEY}: {error}"
     read_at = time.monotonic_ns()
     doubts = [
         f"{len(missing)} of {len(acknowledged)} writes are missing (such as {reader.example(missing[0])}), {reason}"
@@ -239,7 +239,7 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     store = store_of(path.path)
     read = FinalRead(
         store,
-        instance=store.removeprefix(OWN_PATH),  # the whole application counts as one server
+        instance=store.removeprefix(USER_PATH_PREFIX),  # the whole application counts as one server
         role="active",
         at=read_at,
         ids=held_ids,

@@ -24,7 +24,7 @@ import aiohttp
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import session_for_one_request
-from chaosblink.history import READ_BACK
+from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import Service
 from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, HEADERS, ID, LOCATION, LOGIN
 
@@ -40,7 +40,7 @@ _QUERY_OR_USER = re.compile(r"[?#;].*|(?<=//)[^/]*@")
 _JSON_STRING_VALUE = re.compile(r':\s*"([^"]+)"')
 _PLACEHOLDER = re.compile("|".join([re.escape(ID), ASSIGNED.pattern, FROM_LOGIN.pattern]))
 MAIN = ""
-"""The key of a path's main request. Its other requests are `READ_BACK` and `LOGIN`."""
+"""The key of a path's main request. Its other requests are `READ_BACK_KEY` and `LOGIN`."""
 
 
 def new_id() -> str:
@@ -186,7 +186,7 @@ def requests_of(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
     """Return a path's requests by their key, each with its own headers only."""
     headers = json.loads(service.value(HEADERS, "{}"))
     settings = {MAIN: {key: service.value(key) for key in service.settings}}
-    for key in (READ_BACK, LOGIN):
+    for key in (READ_BACK_KEY, LOGIN):
         if service.has(key):
             settings[key] = json.loads(service.value(key))
     if login_body := service.value(f"{LOGIN}.body"):  # stored apart, because it has the password

@@ -27,7 +27,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.patient import LEADER_WITHIN_S, NEVER_S, DirectWriters, PatientWriter
 from chaosblink.components import asking
 from chaosblink.components.server import Server
-from chaosblink.history import DIRECT, STOCK_ID, THROUGH_EDGE, kind_of
+from chaosblink.history import PATIENT_DIRECT, PATIENT_VIA_EDGE, STOCK_ID_PREFIX, client_kind_of
 from chaosblink.instances import Instance, PlatformError, Service
 
 METHODS = ("writer", "ids", "clean")
@@ -54,7 +54,7 @@ class Acknowledged(NamedTuple):
 
 def stock_id() -> str:
     """Return a new id for a stock client to store."""
-    return f"{STOCK_ID}{secrets.token_hex(8)}"
+    return f"{STOCK_ID_PREFIX}{secrets.token_hex(8)}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,11 +168,11 @@ class Store(Reader):
 
     def patient_paths(self) -> list[str]:
         """Return the names of its paths without a deadline: through the service, and directly at the leader."""
-        return [f"{self.name}/{THROUGH_EDGE}", f"{self.name}/{DIRECT}"]
+        return [f"{self.name}/{PATIENT_VIA_EDGE}", f"{self.name}/{PATIENT_DIRECT}"]
 
     def patient_writer(self, path: PathSpec) -> Path:
         """Return the client of such a path. By default, it is made of ordinary writers."""
-        if kind_of(path.path) == DIRECT:
+        if client_kind_of(path.path) == PATIENT_DIRECT:
             connect = partial(_writer_at_leader, self, replace(path, connections=1))
             return DirectWriters(connect, path.connections, judge=_without_deadline(self, path))
         return _without_deadline(self, path)

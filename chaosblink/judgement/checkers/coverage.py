@@ -17,7 +17,7 @@ from itertools import groupby, pairwise
 from math import inf
 from statistics import fmean
 
-from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
+from chaosblink.history import LOCUST_PATH, OTHER_PROGRAMS, STOLEN_CPU_EVENT, USER_LOCUSTFILE_PATH, Event
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -101,7 +101,7 @@ def _operations_due(recorded: Round, path: str) -> int:
 
 def _clients_stopped_at(recorded: Round) -> int:
     """Return the time (ns) until which every client must be active. The writers set it, as they stop before logins."""
-    last_due = {path: recorded.on(path)[-1].due for path in recorded.recorded_paths if path != OWN_LOAD}
+    last_due = {path: recorded.on(path)[-1].due for path in recorded.recorded_paths if path != USER_LOCUSTFILE_PATH}
     of_writers = [due for path, due in last_due.items() if path != LOGIN]
     return max(of_writers, default=last_due.get(LOGIN, 0))
 
@@ -131,7 +131,7 @@ def load_gap(recorded: Round) -> Fact | str:
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    if stopped := silent(recorded, recorded.clients[LOCUST]):
+    if stopped := silent(recorded, recorded.clients[LOCUST_PATH]):
         return stopped
     if why := shortfall(recorded):
         return Fact(What.TOO_LITTLE_LOAD, detail=why)
@@ -212,7 +212,7 @@ def sees_others(recorded: Round) -> bool:
 
 
 def _is_recorded_only_in_a_pod(event: Event) -> bool:
-    return event.kind == STOLEN or (event.kind == "cpu" and "component" in event.data)
+    return event.kind == STOLEN_CPU_EVENT or (event.kind == "cpu" and "component" in event.data)
 
 
 def _samples_of_others(recorded: Round) -> list[Event]:
@@ -221,7 +221,7 @@ def _samples_of_others(recorded: Round) -> list[Event]:
 
 def about_others(event: Event) -> bool:
     """Return whether an event is a sample of the CPU that other programs or a hypervisor took."""
-    return event.kind == STOLEN or (event.kind == "cpu" and event.data.get("instance") == OTHERS)
+    return event.kind == STOLEN_CPU_EVENT or (event.kind == "cpu" and event.data.get("instance") == OTHER_PROGRAMS)
 
 
 def _watched_until(recorded: Round) -> float:

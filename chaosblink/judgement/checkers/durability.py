@@ -4,8 +4,8 @@ Every write stores a unique id, as in Jepsen's set test, and a *final read* list
 `check` allows no loss, and `bounded_loss` allows it close to the fault. Both judge one round: one injected fault, which
 took effect at t0.
 
-A *store* is one replicated data set, and a *path* is one client's route to it. Paths that begin with OWN_PATH go
-through the user's application. A *confirmed* write waits until a replica has it, and a *plain* write does not.
+A *store* is one replicated data set, and a *path* is one client's route to it. Paths that begin with USER_PATH_PREFIX
+go through the user's application. A *confirmed* write waits until a replica has it, and a *plain* write does not.
 *Patient* clients are those without a deadline.
 """
 
@@ -18,7 +18,17 @@ from itertools import pairwise
 from math import inf
 from typing import Literal
 
-from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PLAIN, Event, FinalRead, Operation, kind_of, store_of
+from chaosblink.history import (
+    MAINTENANCE,
+    PATIENT_DIRECT,
+    PATIENT_PLAIN,
+    USER_PATH_PREFIX,
+    Event,
+    FinalRead,
+    Operation,
+    client_kind_of,
+    store_of,
+)
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.readiness import vanished
@@ -34,9 +44,9 @@ AS_CLIENTS, DIRECTLY = "written through the service", "by our direct writer"
 
 def way_of(path: str) -> str:
     """Return the way that a path's writes take, as words that follow their number."""
-    if path.startswith(OWN_PATH):
-        return f"through {store_of(path).removeprefix(OWN_PATH)}"
-    return DIRECTLY if kind_of(path) == DIRECT else AS_CLIENTS
+    if path.startswith(USER_PATH_PREFIX):
+        return f"through {store_of(path).removeprefix(USER_PATH_PREFIX)}"
+    return DIRECTLY if client_kind_of(path) == PATIENT_DIRECT else AS_CLIENTS
 
 
 def says_it_leads(event: Event) -> bool:
@@ -199,7 +209,7 @@ def whereabouts(copies: list[Copy]) -> list[str]:
 
 def is_plain(op: Operation) -> bool:
     """Return whether a write did not wait for a replica, in an experiment that promises only confirmed writes."""
-    return kind_of(op.path) == PLAIN
+    return client_kind_of(op.path) == PATIENT_PLAIN
 
 
 def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], store: str) -> list[Copy]:
@@ -371,7 +381,7 @@ def _from_interruptions(recorded: Round, lost: list[Operation]) -> float:
     """
     stores = {store_of(op.path) for op in lost}
     # The user's application may keep its data in any store, so every path counts if it has lost a write.
-    lost_by_application = any(store.startswith(OWN_PATH) for store in stores)
+    lost_by_application = any(store.startswith(USER_PATH_PREFIX) for store in stores)
     moments = []
     for path in recorded.recorded_paths:
         if store_of(path) in stores or lost_by_application:

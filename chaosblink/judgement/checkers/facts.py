@@ -16,7 +16,7 @@ from typing import Any, Self
 
 import msgspec
 
-from chaosblink.history import OWN_PATH, Operation
+from chaosblink.history import USER_PATH_PREFIX, Operation
 from chaosblink.recording.verdicts import StoredFact
 
 NAMED = 5
@@ -259,6 +259,6 @@ def seconds(ms: Any) -> str:
 def _plain_client(path: str) -> str:
     """Name a client for readers: the user's application by its own name, and ours by store and kind of connection."""
     store, _, kind = path.partition("/")
-    if store.startswith(OWN_PATH):
-        return store.removeprefix(OWN_PATH)
+    if store.startswith(USER_PATH_PREFIX):
+        return store.removeprefix(USER_PATH_PREFIX)
     return f"{store} ({_CONNECTIONS[kind]})" if kind in _CONNECTIONS else path

@@ -21,7 +21,7 @@ from math import inf
 from operator import itemgetter
 from typing import NamedTuple
 
-from chaosblink.history import IN_SETS, OWN_PATH, PLAIN, Event, Operation, store_of
+from chaosblink.history import PATIENT_PLAIN, SHARDED_STORE, USER_PATH_PREFIX, Event, Operation, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, says_it_leads
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -312,9 +312,9 @@ def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
 
 
 def _store_of_server(recorded: Round, role: Event) -> str:
-    """Return the store of a role event. The component IN_SETS is sharded, and each set (shard) is a store."""
+    """Return the store of a role event. The component SHARDED_STORE is sharded, and each set (shard) is a store."""
     component = str(role.data.get("component"))
-    if component != IN_SETS:
+    if component != SHARDED_STORE:
         return component
     suffix = str(role.data["instance"]).rpartition("-")[2]
     if suffix.isdecimal() and not recorded.one_set:
@@ -336,7 +336,7 @@ def peers(recorded: Round, store: str = "") -> Peers:
         for op in recorded.applications
         if op.server in known_servers and store_of(op.path) == store
     ]
-    plain_path = f"{store}/{PLAIN}"
+    plain_path = f"{store}/{PATIENT_PLAIN}"
     has_both_kinds = plain_path in recorded.settings.get("patient_paths", [])
     if has_both_kinds:
         stock_writes = [replace(op, path=plain_path) for op in stock_writes]
@@ -348,7 +348,7 @@ def peers(recorded: Round, store: str = "") -> Peers:
 
 def _through_paths(recorded: Round) -> dict[Operation, bool]:
     """Return the writes that the user's applications acknowledged, and whether each is lost."""
-    writes = [op for op in recorded.probed if op.path.startswith(OWN_PATH) and op.outcome == "ok"]
+    writes = [op for op in recorded.probed if op.path.startswith(USER_PATH_PREFIX) and op.outcome == "ok"]
     lost: set[str] = set()
     for store in {store_of(op.path) for op in writes}:
         for copy in durability(writes, recorded.final_reads, store):

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from chaosblink.history import LOCUST, Operation, store_of
+from chaosblink.history import LOCUST_PATH, Operation, store_of
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import NAMED, Errors, Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
@@ -48,7 +48,7 @@ def check(recorded: Round, bound: float) -> Finding:
 def _judge_logins(recorded: Round, client: Client, bound: float) -> Finding:
     """Judge the logins of one client."""
     counted = logins(recorded, client.path)
-    noun = "requests of Locust" if client.path == LOCUST else "logins"
+    noun = "requests of Locust" if client.path == LOCUST_PATH else "logins"
     failed = len(counted.failed)
     if failed > bound:
         errors = error_codes(counted.failed)
@@ -64,7 +64,7 @@ def _judge_logins(recorded: Round, client: Client, bound: float) -> Finding:
 
 
 def logins(recorded: Round, path: str = PATH) -> Logins:
-    """Split a round's bad logins into those in flight and the others. The path `LOCUST` selects Locust's requests.
+    """Split a round's bad logins into those in flight and the others. The path `LOCUST_PATH` selects Locust's requests.
 
     The victim dies between the start of the injection and t0, and a login that was open in that span was in flight.
     """

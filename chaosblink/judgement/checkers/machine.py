@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from statistics import median
 
-from chaosblink.history import MACHINE
+from chaosblink.history import MACHINE_EVENT
 from chaosblink.judgement.checkers.coverage import highest_others_share, others_share, sees_others
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -46,7 +46,7 @@ def measured(recorded: Round) -> Machine | None:
     """Return what was recorded of the machine; None if nothing was."""
     if recorded.t0 is None:
         return None
-    before_fault = [event for event in recorded.events if event.kind == MACHINE and event.at <= recorded.t0]
+    before_fault = [event for event in recorded.events if event.kind == MACHINE_EVENT and event.at <= recorded.t0]
     work_us = [event.data["work_us"] for event in before_fault]
     machine = Machine(
         pace=round(median(work_us) / REFERENCE_US, 2) if work_us else None,

@@ -14,7 +14,7 @@ from functools import partial
 from math import inf
 from statistics import median
 
-from chaosblink.history import LOCUST, Operation
+from chaosblink.history import LOCUST_PATH, Operation
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, errors_of
 from chaosblink.judgement.checkers.failures import Failures, after_t0, bad_series, failures_of
@@ -106,7 +106,7 @@ def outage_of(client: Client, t0: int) -> Outage:
 def _interruptions(client: Client, t0: int) -> list[Span]:
     """Return when a client's operations failed or were held (ns), without the gaps that only luck has left."""
     # A request in flight may die with its server while all others succeed. A stock client has no others.
-    has_others = client.is_prober or client.path == LOCUST
+    has_others = client.is_prober or client.path == LOCUST_PATH
     after = [op for op in client.operations if (op.start if has_others else op.end) > t0]
     down = joined((max(start, t0), end) for start, end in [*bad_series(client, after), *_waits(client, t0)])
     successes = sorted(op.end for op in after if op.outcome == "ok")

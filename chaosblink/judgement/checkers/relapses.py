@@ -5,7 +5,7 @@ room for that. One or two of them prove nothing, and a pool's stale connections 
 running round keeps watching while `doubts` gives a reason. If it gives up, `lasting` names the clients that still fail.
 
 `begun` is when the fault began, and `since` is when the clients had recovered (both in ns). A path that begins with
-OWN_PATH sends requests to the user's own application.
+USER_PATH_PREFIX sends requests to the user's own application.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import dropwhile, takewhile
 from typing import Final
 
-from chaosblink.history import OWN_PATH, Operation
+from chaosblink.history import USER_PATH_PREFIX, Operation
 from chaosblink.judgement.checkers.failures import commonest_errors
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, covered, joined
 from chaosblink.recording.clients import TOO_SLOW, Client
@@ -64,7 +64,7 @@ def doubts(clients: Collection[Client], begun: int, since: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
     reasons = [str(relapses) for relapses in _unceased(clients, begun, since)]
     for client in clients:
-        probes_an_application = client.path.startswith(OWN_PATH) and client.is_prober
+        probes_an_application = client.path.startswith(USER_PATH_PREFIX) and client.is_prober
         if probes_an_application and (why := _too_few_good_requests(client, begun)):
             reasons.append(why)
     return reasons
@@ -88,7 +88,7 @@ def _unceased(clients: Collection[Client], begun: int, since: int) -> Iterator[R
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > since]
     # Timeouts of our own clients point to a busy machine. Servers then time out on each other too, so any failure in
     # that time is explained. Timeouts of the user's application explain nothing, because it may hang by itself.
-    late = (op for op in bad if op.end - op.start >= LATE_NS and not op.path.startswith(OWN_PATH))
+    late = (op for op in bad if op.end - op.start >= LATE_NS and not op.path.startswith(USER_PATH_PREFIX))
     busy = joined((op.start, op.end + SHORTEST_NS) for op in late)
     for client in clients:
         after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)

@@ -14,7 +14,7 @@ from itertools import pairwise
 from statistics import median
 from typing import Final
 
-from chaosblink.history import LOCUST
+from chaosblink.history import LOCUST_PATH
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.recording.files import ARRIVALS
@@ -31,7 +31,7 @@ VISIT_NS = 3_000_000_000
 
 def shortfall(recorded: Round) -> str:
     """Say how much of its load Locust sent if that was too little; otherwise return nothing."""
-    if not (rate := recorded.settings.get(LOCUST_RATE)) or LOCUST not in recorded.clients:
+    if not (rate := recorded.settings.get(LOCUST_RATE)) or LOCUST_PATH not in recorded.clients:
         return ""
     if not recorded.arrivals:
         return "Locust recorded no arriving people, so its load is not proven"
@@ -46,9 +46,9 @@ def shortfall(recorded: Round) -> str:
 
 def missing_arrivals(recorded: Round) -> str:
     """Say for how long Locust's requests were recorded but not its people; nothing if a visit explains that time."""
-    if not recorded.arrivals or LOCUST not in recorded.clients:
+    if not recorded.arrivals or LOCUST_PATH not in recorded.clients:
         return ""
-    sent = sorted(op.start for op in recorded.clients[LOCUST].operations)
+    sent = sorted(op.start for op in recorded.clients[LOCUST_PATH].operations)
     if not sent:
         return ""
     due_times = sorted(each.due for each in recorded.arrivals)
@@ -81,7 +81,7 @@ def _share_of_people(recorded: Round) -> float:
 
 def _share_of_requests(recorded: Round, rate: float) -> float:
     """Return the requests sent, as a share of those that were due while the platform answered."""
-    requests = recorded.clients[LOCUST].operations
+    requests = recorded.clients[LOCUST_PATH].operations
     start = requests[0].start + VISIT_NS  # the load has reached its rate by then
     end = requests[-1].start
     unhindered_ns = end - start - covered(_held_back(recorded), start, end)
@@ -91,7 +91,7 @@ def _share_of_requests(recorded: Round, rate: float) -> float:
 
 def _held_back(recorded: Round) -> list[Span]:
     """Return the times in which the platform kept Locust from sending at its rate."""
-    requests = recorded.clients[LOCUST].operations
+    requests = recorded.clients[LOCUST_PATH].operations
     spans = [(op.start, op.end) for op in requests if op.outcome != "ok" or op.end - op.start > WAITS_NS]
     spans += [(each.due, each.end) for each in recorded.arrivals if each.tries > 1 or each.outcome == "crowded"]
     return joined((start, end + VISIT_NS) for start, end in spans)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations, groupby
 
-from chaosblink.history import PATIENT_KINDS, Operation, kind_of, store_of
+from chaosblink.history import PATIENT_KINDS, Operation, client_kind_of, store_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
 from chaosblink.judgement.checkers.facts import NAMED, Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
@@ -141,7 +141,7 @@ def no_majority(recorded: Round, bound: float) -> Finding:
     if len(acknowledged) > bound:
         fact = Fact(What.NO_MAJORITY, count=len(acknowledged), ms=window, ids=acknowledged)
         return Finding.of("fail", len(acknowledged), fact)
-    tried = sum(gone < op.start < back for op in writes if kind_of(op.path) not in PATIENT_KINDS)
+    tried = sum(gone < op.start < back for op in writes if client_kind_of(op.path) not in PATIENT_KINDS)
     if tried < ASKED:
         return unknown(f"only {tried} writes were tried in the {window:g} ms without a majority ({ASKED} needed)")
     return Finding("pass", len(acknowledged), f"{tried} writes tried in {window:g} ms without a majority")

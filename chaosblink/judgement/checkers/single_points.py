@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from chaosblink.history import STILL_AWAY
+from chaosblink.history import STILL_AWAY_EVENT
 from chaosblink.judgement.checkers import proof, service, unaided
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import Fact, names
@@ -53,7 +53,7 @@ def _gaps(recorded: Round) -> Iterator[str]:
         yield fault_hit.why
 
     # At the end of the planned time, the experiment records which victims are still away.
-    still_away = next((event.data for event in recorded.events if event.kind == STILL_AWAY), None)
+    still_away = next((event.data for event in recorded.events if event.kind == STILL_AWAY_EVENT), None)
     undone_at = recorded.undone_at
     if still_away is None or undone_at is None or undone_at - recorded.hit_at < still_away["planned_s"] * 1e9:
         yield "the fault did not last as long as planned"

@@ -1,8 +1,8 @@
 """Finds the stretches of a round in which its machine was slow. No answer of the platform is part of the evidence.
 
-Our observer process times a small fixed task again and again, and records it as a MACHINE event, with the cores' `idle`
-share. *Slowness* is how many times as long as on our reference machine it takes. A time that misses its bound in a slow
-stretch is "not timed": it is not blamed on the platform.
+Our observer process times a small fixed task again and again, and records it as a MACHINE_EVENT event, with the cores'
+`idle` share. *Slowness* is how many times as long as on our reference machine it takes. A time that misses its bound in
+a slow stretch is "not timed": it is not blamed on the platform.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from itertools import groupby
 from statistics import fmean, median
 
-from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
 from chaosblink.judgement.checkers.coverage import about_others, stalls
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.rounds import Round
@@ -60,11 +60,11 @@ class Slowness:
 
     def add(self, event: Event) -> None:
         """Take in the next event of a timeline, if it is about the machine."""
-        if event.kind == MACHINE:
+        if event.kind == MACHINE_EVENT:
             self._paces.append((event.at, event.data["work_us"] / REFERENCE_US))
         elif about_others(event):
             self._taken.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
-        if event.kind == STOLEN:  # only an observer in a pod records these
+        if event.kind == STOLEN_CPU_EVENT:  # only an observer in a pod records these
             self.limit = SLOW_IN_A_POD
 
     def between(self, start: int, end: int) -> float:
@@ -96,7 +96,7 @@ class Slowness:
 
 def about_machine(event: Event) -> bool:
     """Return whether an event is a sample of the machine's speed, or of the CPU that others took."""
-    return event.kind == MACHINE or about_others(event)
+    return event.kind == MACHINE_EVENT or about_others(event)
 
 
 def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[float]:
@@ -136,7 +136,7 @@ def starved(recorded: Round, spans: list[Span]) -> bool:
     if recorded.settings.get("control", {}).get("outcome") == "machine too slow":  # as 0.3.0 recorded it
         return True
     slow = slow_stretches(recorded)
-    samples = [each for each in recorded.events if each.kind == MACHINE and _contains(spans, each.at)]
+    samples = [each for each in recorded.events if each.kind == MACHINE_EVENT and _contains(spans, each.at)]
     starving = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and _contains(slow, each.at)]
     return 2 * len(starving) > len(samples)
 
@@ -148,7 +148,9 @@ def _contains(spans: list[Span], moment: int) -> bool:
 def idle_before(recorded: Round) -> float:
     """Return the cores' idle share in the 10 s before the fault; 1 if the servers run elsewhere."""
     begun = fault_begun(recorded)
-    samples = [each for each in recorded.events if each.kind == MACHINE and begun - LONGEST_NS <= each.at <= begun]
+    samples = [
+        each for each in recorded.events if each.kind == MACHINE_EVENT and begun - LONGEST_NS <= each.at <= begun
+    ]
     return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= FEWEST_SAMPLES else 1.0
 
 

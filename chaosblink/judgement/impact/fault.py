@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Generic
 
-from chaosblink.history import OWN_PATH, store_of
+from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.durability import DIRECTLY, Tally, way_of
@@ -167,7 +167,7 @@ def applications_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]
     """Return the impact on each of the user's paths."""
     readable = [one.recorded for one in rounds if isinstance(one.recorded.settings.get("paths"), dict)]
     paths = dict.fromkeys(path for recorded in readable for path in recorded.paths())
-    return [_application(path, verdicts, rounds) for path in paths if path.startswith(OWN_PATH)]
+    return [_application(path, verdicts, rounds) for path in paths if path.startswith(USER_PATH_PREFIX)]
 
 
 def _application(path: str, verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> ApplicationImpact:

@@ -1,9 +1,10 @@
 """Measures one round for the report: the outage of each path, the losses of each store, and how users were served.
 
 A round is one injection of a fault, which took effect at `t0` (ns). A store is one replicated database. A path is one
-measuring client, such as `postgresql/fresh` or `login`; those of the user's own applications begin with OWN_PATH.
-A stock client is a client library with its default settings, and its operations are in `recorded.applications`.
-Locust makes the background load. After the round, we read each server's data once more: these are the final reads.
+measuring client, such as `postgresql/fresh` or `login`; those of the user's own applications begin with
+USER_PATH_PREFIX. A stock client is a client library with its default settings, and its operations are in
+`recorded.applications`. Locust makes the background load. After the round, we read each server's data once more: these
+are the final reads.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, NamedTuple
 
-from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation, store_of
+from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, Operation, store_of
 from chaosblink.judgement.checkers import maintenance
 from chaosblink.judgement.checkers.coverage import lateness
 from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, durability
@@ -143,7 +144,7 @@ class MeasuredRound:
 
 def has_a_store(rounds: Sequence[MeasuredRound]) -> bool:
     """Return whether we wrote to a store ourselves. Its figures then stand apart from those of the application."""
-    return any(not each.store.startswith(OWN_PATH) for one in rounds for each in one.stores)
+    return any(not each.store.startswith(USER_PATH_PREFIX) for one in rounds for each in one.stores)
 
 
 def sent(recorded: Round) -> dict[str, float]:
@@ -160,17 +161,17 @@ def sent(recorded: Round) -> dict[str, float]:
 
 def _source_of_load(path: str) -> str:
     """Return the report's words for a source of load; empty for a path that only probes."""
-    if path == LOCUST:
+    if path == LOCUST_PATH:
         return "by Locust"
-    if path == OWN_LOAD:
+    if path == USER_LOCUSTFILE_PATH:
         return "by your locustfile"
-    return "to your paths" if path.startswith(OWN_PATH) else ""
+    return "to your paths" if path.startswith(USER_PATH_PREFIX) else ""
 
 
 def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> MeasuredRound:
     """Return the figures of a round that is `readable`. Without a t0, it has none about the time after the fault."""
     shown = since_first_success(recorded)
-    load = recorded.clients.get(LOCUST)
+    load = recorded.clients.get(LOCUST_PATH)
     paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     operations = [*shown.operations, *(load.operations if load else ())]
     errors = Counter((op.path, op.outcome, op.said or op.reason) for op in operations if op.outcome != "ok")
@@ -217,7 +218,7 @@ def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
     if recorded.load is None and recorded.with_logins:
         problems[LOAD] = f"{LOAD} is missing"
     try:
-        recorded.clients.get(LOCUST)  # the first access parses Locust's recording
+        recorded.clients.get(LOCUST_PATH)  # the first access parses Locust's recording
     except (KeyError, TypeError) as error:
         problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
         recorded = replace(recorded, load=None)

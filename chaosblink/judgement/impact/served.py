@@ -1,7 +1,7 @@
 """Measures how a round's clients and people were served before, during and after its fault, for the report.
 
 A round is one injection of a fault, which took effect at `t0` or `hit_at` (ns). Clients are known by their path. Three
-of them stand for users: the login prober (LOGIN), Locust, and the user's own locustfile (OWN_LOAD).
+of them stand for users: the login prober (LOGIN), Locust, and the user's own locustfile (USER_LOCUSTFILE_PATH).
 
 The people are Locust's simulated users, who arrive at a rate, log in, and retry until they get in or give up.
 """
@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
-from chaosblink.history import LOCUST, OWN_LOAD, Arrival
+from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH, Arrival
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -60,12 +60,18 @@ def served(recorded: Round) -> Served:
         if fact := abnormal(client, begun, calm):
             worse[client.path] = SLOW if fact.what is What.STAYED_SLOW else FAILING
     return Served(
-        users={path: by_phase for path in (LOGIN, LOCUST, OWN_LOAD) if (by_phase := phases(recorded, path))},
-        locust=logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
+        users={
+            path: by_phase
+            for path in (LOGIN, LOCUST_PATH, USER_LOCUSTFILE_PATH)
+            if (by_phase := phases(recorded, path))
+        },
+        locust=logins(recorded, LOCUST_PATH) if LOCUST_PATH in recorded.clients else None,
         worse=worse,
         aided=[each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
         needs_victims=_hit_a_majority(recorded),
-        login_outages=[outage_of(each, t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
+        login_outages=[
+            outage_of(each, t0) for each in clients if each.path in (LOGIN, LOCUST_PATH) and each.operations
+        ],
         slowest_login_ms=_slowest_login_ms(recorded),
     )
 

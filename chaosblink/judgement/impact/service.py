@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from chaosblink.history import LOCUST, OWN_PATH, store_of
+from chaosblink.history import LOCUST_PATH, USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.logins import Logins
 from chaosblink.judgement.checkers.outage import Outage
@@ -175,11 +175,11 @@ def writes_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> W
 
 
 def _without_applications(one: MeasuredRound) -> MeasuredRound:
-    return replace(one, paths=[each for each in one.paths if not each.path.startswith(OWN_PATH)])
+    return replace(one, paths=[each for each in one.paths if not each.path.startswith(USER_PATH_PREFIX)])
 
 
 def _is_our_writer(path: str) -> bool:
-    return path not in (LOGIN, LOCUST) and not path.endswith("/read") and not path.startswith(OWN_PATH)
+    return path not in (LOGIN, LOCUST_PATH) and not path.endswith("/read") and not path.startswith(USER_PATH_PREFIX)
 
 
 def _forbids_failed_writes(verdict: Verdict) -> bool:
@@ -216,7 +216,7 @@ def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict
 
 def _longest_of_a_store(others: Sequence[Downtime[MeasuredRound]]) -> float:
     worst_rounds = [each.worst for each in others if each.worst]
-    return max((each.ms for each in worst_rounds if not each.outage.path.startswith(OWN_PATH)), default=0)
+    return max((each.ms for each in worst_rounds if not each.outage.path.startswith(USER_PATH_PREFIX)), default=0)
 
 
 def _sum_of_rounds(verdict: Verdict) -> float:
@@ -291,7 +291,7 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
         time = replace(time, ended=False)
     down_at_end = [any(each.down_at_end for each in one.served.login_outages) for one in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
-    after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST))
+    after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST_PATH))
 
     # The time before a round's fault also belongs to the previous round, so a visit may be in both.
     visits = [one.locked_out for one in rounds]

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from chaosblink.history import Event, Operation
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.failover import Failover, leadership, roles_under_fault
 from chaosblink.judgement.checkers.leaders import WORKS, peers
@@ -65,7 +65,7 @@ def recovery_of(recorded: Round) -> Recovery | None:
 
     if not ever_led:
         kind = NO_LEADER
-    elif ENDPOINT in recorded.proof:  # a managed service shows only its endpoint, and not its servers
+    elif MANAGED_ENDPOINT in recorded.proof:  # a managed service shows only its endpoint, and not its servers
         kind = "not visible"
     else:
         kind = failover.kind

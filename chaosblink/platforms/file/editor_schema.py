@@ -14,8 +14,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from chaosblink import components
-from chaosblink.history import READ_BACK
-from chaosblink.instances import ENDPOINT, LIBRARIES
+from chaosblink.history import READ_BACK_KEY
+from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT
 from chaosblink.platforms.file import method_settings, platform_file
 from chaosblink.platforms.file.place_keys import FAILOVER_WITHIN, PLACES
 from chaosblink.platforms.file.server_keys import SERVERS
@@ -43,7 +43,7 @@ def build() -> Schema:
     kinds = components.describable()
     stores = plugins.installed("stores")
     keys_by_place = {place: _checked_keys(kinds, place) for place in PLACES}
-    for_endpoints = keys_by_place.pop(ENDPOINT)
+    for_endpoints = keys_by_place.pop(MANAGED_ENDPOINT)
 
     entries: Schema = {}
     for kind in kinds:
@@ -97,11 +97,11 @@ def _written_forms(key: str, node: Schema) -> list[Schema]:
     pattern = node.get("pattern", "")
     if key in _DURATIONS:
         return [_DURATION]
-    if key in ("service", ENDPOINT, LIBRARIES):
+    if key in ("service", MANAGED_ENDPOINT, LIBRARIES_SETTING):
         with_commas = node | {"pattern": pattern.replace("(,", "(, *")}  # spaces may follow each comma
         as_array = {"type": "array", "items": node}
-        return [with_commas, as_array] if key == LIBRARIES else [with_commas, as_array, _URL]
-    if key == READ_BACK:  # a whole request, or only its URL
+        return [with_commas, as_array] if key == LIBRARIES_SETTING else [with_commas, as_array, _URL]
+    if key == READ_BACK_KEY:  # a whole request, or only its URL
         return [node, node["properties"]["url"]]
     if key == "body":
         return [node, {"type": ["object", "array", "number", "boolean"]}]

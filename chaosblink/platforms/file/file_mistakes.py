@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from chaosblink import components
-from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
+from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.file_parts import Part, Parts, own_ports
 from chaosblink.platforms.file.file_schema import ACCOUNT, LOCUSTFILE, NOT_SERVERS, PATHS
@@ -72,7 +72,7 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
     yield from server_keys.contradictions(parts.content)
     if not parts.in_cluster and any(part.place == CLUSTER for part in parts.values()):
         yield "it has servers in a cluster and outside; write a file for each"
-    if parts.managed and any(part.place != ENDPOINT for part in parts.values()):
+    if parts.managed and any(part.place != MANAGED_ENDPOINT for part in parts.values()):
         yield "it has managed services and other servers; write a file for each"
     for part in parts.values():
         yield from _contradictions_in_entry(part, parts, only_read)
@@ -86,15 +86,15 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
 def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
     """Yield the contradictions within one entry."""
     kind = part.kind
-    if part.place == ENDPOINT and kind not in plugins.installed("stores"):
-        yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
+    if part.place == MANAGED_ENDPOINT and kind not in plugins.installed("stores"):
+        yield f"{kind}.{MANAGED_ENDPOINT}: only a store can be tested through an endpoint"
     if part.place in (MACHINES, PROCESSES) and not only_read:
         yield from _missing_commands(part)
     lists_several_hosts = "," in part.service
     if lists_several_hosts and not part.entry.has_data:
         yield f"{kind}.service: only a store takes a list; name one host"
-    if lists_several_hosts and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
-        yield f"{kind}.{ENDPOINT}: name one host, the one for writes"
+    if lists_several_hosts and part.place == MANAGED_ENDPOINT and not part.entry.endpoint_may_be_a_list:
+        yield f"{kind}.{MANAGED_ENDPOINT}: name one host, the one for writes"
     for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
         yield f"{kind}.port: {stranger} is not one of its {part.place}"
     addresses = [] if part.place == CLUSTER else [*part.service.split(","), *part.servers.values()]
@@ -131,7 +131,7 @@ def _checked_by_others(parts: Parts) -> Iterator[str]:
 
 def _unknown_libraries(part: Part) -> Iterator[str]:
     """Yield a line for each client library in an entry that none of the store's test clients uses."""
-    if (named := part.written.get(LIBRARIES, NO_LIBRARY)) == NO_LIBRARY:
+    if (named := part.written.get(LIBRARIES_SETTING, NO_LIBRARY)) == NO_LIBRARY:
         return
     clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
     # A stock client is a test client with a library's default settings. Its name is the library's, up to a `+`.
@@ -139,7 +139,7 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
     for name in named.split(","):
         if name not in map(str.lower, known):
             step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
-            yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
+            yield f"{part.kind}.{LIBRARIES_SETTING}: no stock client uses {name}; {step}"
 
 
 def _missing_commands(part: Part) -> Iterator[str]:

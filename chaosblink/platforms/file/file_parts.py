@@ -14,7 +14,15 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components.entry import Entry, Values
 from chaosblink.components.other_servers import is_other
-from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, Service, Services, entrances
+from chaosblink.instances import (
+    HOST_LIST_SETTING,
+    LIBRARIES_SETTING,
+    MANAGED_ENDPOINT,
+    SERVICE_GUARANTEES,
+    Service,
+    Services,
+    split_hosts,
+)
 from chaosblink.platforms.file import server_keys
 from chaosblink.platforms.file.file_schema import LOCUSTFILE, NOT_SERVERS, PATHS
 from chaosblink.platforms.file.place_keys import AFTER_START, CLUSTER, files_in_pod, place_of
@@ -69,10 +77,10 @@ class Part:
         `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
         """
         settings, secrets = self.entry.for_clients(values, host)
-        passed = ("hand_over", AFTER_START, ENDPOINT, LIBRARIES, *FACTS)
+        passed = ("hand_over", AFTER_START, MANAGED_ENDPOINT, LIBRARIES_SETTING, *SERVICE_GUARANTEES)
         settings |= {key: self.written[key] for key in passed if key in self.written}
         if "," in self.service:  # applications get a list of hosts
-            settings |= {LISTED: "yes"}
+            settings |= {HOST_LIST_SETTING: "yes"}
         files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
         for name, file in files.items():
             write_private(file, secrets[name].encode())
@@ -86,8 +94,8 @@ class Part:
     @property
     def servers(self) -> dict[str, str]:
         """Outside a cluster, each server's name with the address that the file gives for it, or with none."""
-        if self.place == ENDPOINT:
-            return {f"{self.kind}-{ENDPOINT}": self.service}
+        if self.place == MANAGED_ENDPOINT:
+            return {f"{self.kind}-{MANAGED_ENDPOINT}": self.service}
         named = self.written.get(self.place, {})
         return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
 
@@ -102,7 +110,7 @@ class Part:
     @property
     def entrances(self) -> list[tuple[str, int]]:
         """Outside a cluster, each host of `service` with its port."""
-        return entrances(self.service)
+        return split_hosts(self.service)
 
     def port_of(self, server: str) -> int:
         """Return the port on which one of the servers listens."""
@@ -142,7 +150,7 @@ class Parts(dict[str, Part]):
         for kind in (name for name in content if name not in NOT_SERVERS):
             entry = content[kind]
             fields = _fields_of_part(entry)
-            defaults = {"port": components.KNOWN[kind].port, "service": entry.get(ENDPOINT, "")}
+            defaults = {"port": components.KNOWN[kind].port, "service": entry.get(MANAGED_ENDPOINT, "")}
             if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
                 del fields["port"]
             self[kind] = Part(kind, **(defaults | fields), written=entry)
@@ -164,7 +172,7 @@ class Parts(dict[str, Part]):
     @property
     def managed(self) -> bool:
         """Whether it describes managed services. A file has only those, or none."""
-        return any(part.place == ENDPOINT for part in self.values())
+        return any(part.place == MANAGED_ENDPOINT for part in self.values())
 
 
 def _fields_of_part(entry: dict[str, Any]) -> dict[str, Any]:

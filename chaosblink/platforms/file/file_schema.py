@@ -11,7 +11,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.entry import Entry
-from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
+from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, SERVICE_GUARANTEES
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
 from chaosblink.platforms.file.place_keys import (
@@ -52,9 +52,9 @@ KEYS: dict[str, Schema] = {
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
     **dict.fromkeys((*BOUNDS, LOSS), text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "hand_over": COMMAND,
-    LIBRARIES: text(r"[\w.,+/@ -]+", "a list of client libraries, or []"),
+    LIBRARIES_SETTING: text(r"[\w.,+/@ -]+", "a list of client libraries, or []"),
     UNLISTED: {"type": "integer", "minimum": 0, "maximum": 99, "description": "a number of servers"},
-    **dict.fromkeys((*FACTS, server_keys.CLIENT), text("yes|no", "true or false")),
+    **dict.fromkeys((*SERVICE_GUARANTEES, server_keys.CLIENT), text("yes|no", "true or false")),
     "url": text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
     "method": text("[A-Z]+", "an HTTP method, as in POST"),
@@ -89,21 +89,24 @@ def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
         "secret": not product.account_of,  # a proxy uses the account of the server behind it
         LOSS: product.takes_may_lose,
         server_keys.CLIENT: bool(product.account_of),
-        **dict.fromkeys(("hand_over", *FACTS), product.has_data),
+        **dict.fromkeys(("hand_over", *SERVICE_GUARANTEES), product.has_data),
     }
-    if place == ENDPOINT:  # the servers of a managed service are out of reach
+    if place == MANAGED_ENDPOINT:  # the servers of a managed service are out of reach
         is_allowed |= dict.fromkeys(("port", "hand_over", "redundant_within", UNLISTED), False)
 
     properties = {}
     for key, setting in product.settings.items():
         if setting.in_cluster or place != CLUSTER:
             properties[key] = text(setting.pattern, setting.description)
-    usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *FACTS)}
+    usual = {
+        key: KEYS[key]
+        for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *SERVICE_GUARANTEES)
+    }
     for key, key_schema in (usual | PLACES[place].keys).items():
         if is_allowed.get(key, True):
             properties[key] = key_schema
     if product.has_data:
-        properties[LIBRARIES] = KEYS[LIBRARIES]
+        properties[LIBRARIES_SETTING] = KEYS[LIBRARIES_SETTING]
     if place in (CONTAINERS, MACHINES):
         per_server = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
         properties["port"] = KEYS["port"] | per_server | {"description": "a port's number, or one for each server"}

@@ -16,7 +16,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.other_servers import SERVERS
-from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
+from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY
 from chaosblink.platforms.file.place_keys import mapping
 from chaosblink.system import scalars
 from chaosblink.system.schemas import Schema, did_you_mean
@@ -128,9 +128,11 @@ class Description:
             for name, entry in content.items()
             if name in components.KNOWN and name != SERVERS
         }
-        self.managed = {name for name in self._by_component if ENDPOINT in content[name]}
+        self.managed = {name for name in self._by_component if MANAGED_ENDPOINT in content[name]}
         """The components of which only an endpoint is known."""
-        self.without_libraries = {name for name in self._by_component if content[name].get(LIBRARIES) == NO_LIBRARY}
+        self.without_libraries = {
+            name for name in self._by_component if content[name].get(LIBRARIES_SETTING) == NO_LIBRARY
+        }
         """The components for which the user has turned off the tests with common client libraries."""
         self._by_pattern = {
             pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")

@@ -20,7 +20,7 @@ from urllib.parse import quote_plus
 
 from chaosblink.components.entry import CA, with_system_ca
 from chaosblink.components.tls import lenient
-from chaosblink.history import READ_BACK
+from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms.file.place_keys import NAME, SOURCE, mapping, text
 from chaosblink.system import scalars
@@ -76,7 +76,7 @@ def schema(keys: dict[str, Schema]) -> Schema:
     url_or_location = keys["url"] | {"pattern": rf"{keys['url']['pattern']}|^\{{location\}}$"}
     read_back_keys = {"url": url_or_location, "missing": keys["status"], FINDS_OLD: text("yes|no", "true or false")}
     more = {
-        READ_BACK: mapping(request | read_back_keys, hint, required=["url"]),
+        READ_BACK_KEY: mapping(request | read_back_keys, hint, required=["url"]),
         LOGIN: mapping(request | {"body": {}}, "a mapping, as in {url: http://web.shop/login}", required=["url"]),
         ACCOUNT: {},
     }
@@ -95,8 +95,8 @@ def with_json_bodies(content: Any) -> Any:
     for path in paths.values():
         if not isinstance(path, dict):
             continue
-        if isinstance(path.get(READ_BACK), str):
-            path[READ_BACK] = {"url": path[READ_BACK]}
+        if isinstance(path.get(READ_BACK_KEY), str):
+            path[READ_BACK_KEY] = {"url": path[READ_BACK_KEY]}
         for _, request in _requests(path):
             if isinstance(request.get("body"), dict | list):
                 request["body"] = json.dumps(_as_json(request["body"]), default=str, ensure_ascii=False)
@@ -124,7 +124,7 @@ def _as_json(node: Any) -> Any:
 def _requests(path: Request) -> Iterator[tuple[str, Request]]:
     """Yield each request of a path, with the prefix of its keys in messages, such as `login.`."""
     yield "", path
-    yield from ((f"{key}.", path[key]) for key in (READ_BACK, LOGIN) if isinstance(path.get(key), dict))
+    yield from ((f"{key}.", path[key]) for key in (READ_BACK_KEY, LOGIN) if isinstance(path.get(key), dict))
 
 
 def mistakes(paths: Paths, namespaces: list[str]) -> Iterator[str]:
@@ -133,8 +133,8 @@ def mistakes(paths: Paths, namespaces: list[str]) -> Iterator[str]:
     `namespaces` are those of the file's servers, and empty outside a cluster.
     """
     for name, path in paths.items():
-        if "may_lose" in path and READ_BACK not in path:
-            yield f"paths.{name}.may_lose: it needs a `{READ_BACK}`, which finds the lost writes"
+        if "may_lose" in path and READ_BACK_KEY not in path:
+            yield f"paths.{name}.may_lose: it needs a `{READ_BACK_KEY}`, which finds the lost writes"
         for prefix, request in _requests(path):
             place = f"paths.{name}.{prefix}{HEADERS}"
             headers = request.get(HEADERS, {})
@@ -154,7 +154,7 @@ def _sent_text(request: Request) -> str:
 
 
 def _wrong_read_back(path: Request) -> Iterator[str]:
-    if not (read_back := path.get(READ_BACK)):
+    if not (read_back := path.get(READ_BACK_KEY)):
         return
     assigned = {*ASSIGNED.findall(_sent_text(read_back))}
     if ID not in _sent_text(path):
@@ -165,12 +165,12 @@ def _wrong_read_back(path: Request) -> Iterator[str]:
         )
         yield f'url: write "{ID}" into it or the body, {why}'
     if ID not in _sent_text(read_back) and not assigned:
-        yield f'{READ_BACK}.url: write "{ID}" into it or the body, or "{{answer.id}}" if the server assigns the id'
+        yield f'{READ_BACK_KEY}.url: write "{ID}" into it or the body, or "{{answer.id}}" if the server assigns the id'
     if LOCATION in assigned and read_back["url"] != LOCATION:
-        yield f'{READ_BACK}.url: "{LOCATION}" must be the whole URL'
+        yield f'{READ_BACK_KEY}.url: "{LOCATION}" must be the whole URL'
     statuses_of_missing = [read_back["missing"]] if "missing" in read_back else GONE
     if read_back.get("status", 200) in statuses_of_missing:
-        yield f"{READ_BACK}: `status` and `missing` must differ; to tell by the text, use `contains`"
+        yield f"{READ_BACK_KEY}: `status` and `missing` must differ; to tell by the text, use `contains`"
 
 
 def _wrong_login(path: Request, namespaces: list[str]) -> Iterator[str]:
@@ -291,8 +291,8 @@ def _settings(path: Request) -> dict[str, str]:
         return {key: str(value) for key, value in request.items() if key not in without}
 
     settings = texts(path, without=(HEADERS, ACCOUNT))
-    if READ_BACK in path:
-        settings[READ_BACK] = json.dumps(texts(path[READ_BACK], without=(HEADERS,)))
+    if READ_BACK_KEY in path:
+        settings[READ_BACK_KEY] = json.dumps(texts(path[READ_BACK_KEY], without=(HEADERS,)))
     if LOGIN in path:
         settings[LOGIN] = json.dumps(texts(path[LOGIN], without=(HEADERS, "body")))
     return settings

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms.file import label_selectors
 from chaosblink.system.schemas import Schema
 
@@ -120,10 +120,12 @@ PLACES = {
         | _BY_COMMANDS
         | _OUTSIDE,
     ),
-    ENDPOINT: Place(
-        required=(ENDPOINT,),
+    MANAGED_ENDPOINT: Place(
+        required=(MANAGED_ENDPOINT,),
         keys={
-            ENDPOINT: text(ADDRESSES, "the host and port that applications write to, as in db.example.com:5432"),
+            MANAGED_ENDPOINT: text(
+                ADDRESSES, "the host and port that applications write to, as in db.example.com:5432"
+            ),
             FAILOVER: COMMAND,
             FAILOVER_WITHIN: text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
         },

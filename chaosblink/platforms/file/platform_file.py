@@ -15,7 +15,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.entry import TLS
-from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
+from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY, SERVICE_GUARANTEES
 from chaosblink.platforms.file import path_keys, server_keys, urls
 from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, misplaced_collections, unknown_kinds
 from chaosblink.platforms.file.file_parts import Part, Parts, environment, seconds, with_shared_accounts
@@ -114,7 +114,7 @@ def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], d
     expanded, sources = dict(content), {}
     for kind in (name for name in content if name not in NOT_SERVERS and name in components.describable()):
         entry = content[kind]
-        for key in (each for each in ("service", ENDPOINT) if each in entry):
+        for key in (each for each in ("service", MANAGED_ENDPOINT) if each in entry):
             try:
                 if _has_url(entry, key) and all_sources(entry.get(ACCOUNT, {})):  # a bad account is reported later
                     expanded[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
@@ -161,14 +161,14 @@ def _normalised(key: str, value: Any) -> Any:
             return f"{scalars.whole_duration(value)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(value))}ms"
-        if key in (*FACTS, TLS, path_keys.FINDS_OLD, server_keys.CLIENT):
+        if key in (*SERVICE_GUARANTEES, TLS, path_keys.FINDS_OLD, server_keys.CLIENT):
             return "yes" if scalars.switch(value) else "no"
         if key in ("sudo", LOG):
             return scalars.switch(value)
-        if key in ("service", ENDPOINT) and isinstance(value, list | str):
+        if key in ("service", MANAGED_ENDPOINT) and isinstance(value, list | str):
             hosts = value.split(",") if isinstance(value, str) else value
             return ",".join(str(host).strip() for host in hosts)
-        if key == LIBRARIES and isinstance(value, list | str):
+        if key == LIBRARIES_SETTING and isinstance(value, list | str):
             names = value if isinstance(value, str) else (",".join(map(str, value)) or NO_LIBRARY)
             return names.lower().replace(" ", "")
         if key == "port" and isinstance(value, dict):

@@ -18,7 +18,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.other_servers import PREFIX, SERVERS
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms.file.place_keys import (
     CLUSTER,
     COMMAND,
@@ -60,7 +60,7 @@ def _list_of_names(hint: str) -> Schema:
 def _entry_schema(written: Any) -> Schema:
     """Return the schema of an entry. No client connects to its servers, so they need no address."""
     place = place_of(written) if isinstance(written, dict) else CLUSTER
-    if place == ENDPOINT:  # not allowed here; the cluster's schema reports the key as unknown
+    if place == MANAGED_ENDPOINT:  # not allowed here; the cluster's schema reports the key as unknown
         place = CLUSTER
     keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in FOR_CLIENTS}
     keys[CLIENT] = text("yes|no", "true or false")

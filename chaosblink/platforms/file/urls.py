@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from chaosblink.components.entry import Entry, Url, Values
-from chaosblink.instances import ENDPOINT, PlatformError, authority
+from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, authority
 from chaosblink.platforms.file.place_keys import ADDRESS
 from chaosblink.system.environment import CALLERS
 from chaosblink.system.redaction import LEFT_OUT, is_ordinary
@@ -93,7 +93,7 @@ def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
         url = read_url(kind, entry[FROM_URL], entry["directory"])
         return {"password": kind.from_url(url).get("password", "")}
     except ValueError as error:
-        raise PlatformError(f"{ENDPOINT if ENDPOINT in entry else 'service'}: {error}") from None
+        raise PlatformError(f"{MANAGED_ENDPOINT if MANAGED_ENDPOINT in entry else 'service'}: {error}") from None
 
 
 def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:

@@ -17,7 +17,7 @@ from itertools import pairwise
 from pathlib import Path
 from string import Template
 
-from chaosblink.instances import PlatformError, Service, authority, joined
+from chaosblink.instances import PlatformError, Service, authority, join_hosts
 from chaosblink.platforms.file import rotation, urls
 from chaosblink.platforms.file.platform_file import ACCOUNT, Part
 from chaosblink.platforms.hosts import engine
@@ -72,7 +72,7 @@ def _with_address(part: Part, values: dict[str, str], private: Path) -> Service:
     # A server with data may fail over by moving its DNS name, so its clients keep the name.
     entrances = part.entrances if part.entry.has_data else by_address
     first_host, _ = part.entrances[0]
-    return part.for_clients(values, entrance=joined(entrances), host=first_host, private=private)
+    return part.for_clients(values, entrance=join_hosts(entrances), host=first_host, private=private)
 
 
 def of_any(key: str, source: str, servers: list[HostedServer]) -> str:

@@ -20,7 +20,7 @@ import click
 
 from chaosblink import components
 from chaosblink.components.other_servers import is_other
-from chaosblink.history import READ_BACK
+from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
 from chaosblink.platforms.file.platform_file import Parts
@@ -109,7 +109,7 @@ def _requests(parts: Parts) -> list[str]:
     lines = []
     for name, path in parts.paths.items():
         method = path.get("method", "POST" if "body" in path else "GET")
-        may_write = method.upper() not in ("GET", "HEAD") or READ_BACK in path  # only a write is read back
+        may_write = method.upper() not in ("GET", "HEAD") or READ_BACK_KEY in path  # only a write is read back
         if may_write:
             lines.append(f"paths.{name}: {method} {_LOGIN_OR_QUERY.sub('', path['url'])}")
     return lines + ([f"locustfile: every request of {parts.locustfile}"] if parts.locustfile else [])

@@ -6,7 +6,7 @@ It counts as one server: whichever answers at that address. `entry` is its mappi
 from __future__ import annotations
 
 from chaosblink.components import Server
-from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, entrances, joined, one_line
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, Lifetime, PlatformError, join_hosts, one_line, split_hosts
 from chaosblink.platforms.file.place_keys import FAILOVER
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
 from chaosblink.system.redaction import redacted
@@ -22,10 +22,10 @@ class Endpoint(HostedServer):
 
     def locate(self) -> Location:
         """Keep the host's name, because providers fail over by giving it another address."""
-        addresses = entrances(self.entry[ENDPOINT])
+        addresses = split_hosts(self.entry[MANAGED_ENDPOINT])
         for host, _ in addresses:
             resolved(host)  # raises if the name does not exist
-        return Location(*joined(addresses))
+        return Location(*join_hosts(addresses))
 
     def lifetime(self) -> Lifetime:
         """Report it as always running, because we cannot see a managed service's processes."""
@@ -34,7 +34,7 @@ class Endpoint(HostedServer):
     def described(self) -> str:
         command = redacted(self.entry.get(FAILOVER, ""))
         way = f"command: {command}" if command else "you start the failover by hand"
-        return f"the service at {self.entry[ENDPOINT]}; {way}"
+        return f"the service at {self.entry[MANAGED_ENDPOINT]}; {way}"
 
     def cannot(self, fault: str) -> str:
         return "" if fault == FAILOVER else ONLY_FAILOVER

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from chaosblink.instances import PlatformError, authority, entrances
+from chaosblink.instances import PlatformError, authority, split_hosts
 from chaosblink.platforms.hosts.target import HostsTarget
 
 
@@ -26,7 +26,7 @@ def of_servers(target: HostsTarget) -> Iterator[None]:
             server_by_key[identity] = instance.name
     for instance in target.instances():
         if instance.address:
-            for host, port in entrances(instance.address, instance.port):
+            for host, port in split_hosts(instance.address, instance.port):
                 server_by_key[authority(host, port)] = instance.name
     if sys.platform != "linux":  # only Linux has such locks, and faults need it too
         server_by_key.clear()

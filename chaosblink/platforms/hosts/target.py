@@ -27,7 +27,7 @@ from typing import Any, NamedTuple, TypeVar
 from chaosblink import components
 from chaosblink.components.entry import CERTIFIED_NAMES
 from chaosblink.components.other_servers import PREFIX, is_other
-from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, entrances
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, split_hosts
 from chaosblink.platforms.file.path_keys import without_header_values
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.file.platform_file import Part, Parts
@@ -46,7 +46,7 @@ SERVERS: dict[str, type[HostedServer]] = {
     CONTAINERS: Container,
     MACHINES: Machine,
     PROCESSES: Process,
-    ENDPOINT: Endpoint,
+    MANAGED_ENDPOINT: Endpoint,
 }
 POSSIBLE = ("kill", "stop", "pause", "isolate")
 """The basic faults, about which each server is asked. All others build on these."""
@@ -318,7 +318,7 @@ class HostsTarget(FileTarget):
     def _service_of(self, part: Part) -> Service:
         first = next(server for component, server in self.servers.values() if component == part.kind)
         service = accounts.service_of(part, first, self._private)
-        if part.place != ENDPOINT and part.entry.checks_names(service):
+        if part.place != MANAGED_ENDPOINT and part.entry.checks_names(service):
             service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._certified_names(part))))
         return service
 
@@ -330,7 +330,7 @@ class HostsTarget(FileTarget):
                 server = self.server(one)
                 yield from one.known_as.split(",")
                 if written := self.parts[one.component].servers[server.name]:
-                    yield entrances(written)[0][0]
+                    yield split_hosts(written)[0][0]
                 else:
                     yield one.address if isinstance(server, Container) else server.host.hostname()
 

@@ -13,7 +13,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.waiting import Timeout, require, until
+from chaosblink.waiting import Timeout, until, wait_or_fail
 
 Progress = Callable[[str], None]
 AGENTS_WITHIN_S = 180.0
@@ -32,7 +32,7 @@ def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelle
     installed += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
     applier = Applier(api)
     applier.remove([agents])
-    require(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
+    wait_or_fail(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
     applier.remove([each for each in (*installed, *further) if each is not agents and each["kind"] not in KEPT])
     for namespace in labelled:
         label(api, namespace, None)

@@ -22,7 +22,7 @@ from chaosblink import components
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.installers import PROXY_OR_EXPORTER
 from chaosblink.components.other_servers import is_other
-from chaosblink.instances import Instance, PlatformError, Service, Services, authority, refuse
+from chaosblink.instances import Instance, PlatformError, Service, Services, authority, raise_if_any
 from chaosblink.platforms import logs
 from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.file.label_selectors import selects
@@ -102,7 +102,7 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 def credentials(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file, its Secrets and its pods; PlatformError if any lacks."""
     secrets = {name: content for name in part.secrets if (content := _read_secret(api, part, name)) is not None}
-    refuse(_missing_secrets(api, part, secrets))
+    raise_if_any(_missing_secrets(api, part, secrets))
     named = {name: secrets[secret][key] for name, (secret, key) in part.sources.items()}
     files = {name: _read_file_in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
     values = part.entry.values(part.written, secrets.get(part.secret, {}), named | files)
@@ -244,7 +244,7 @@ def _check_service(api: Api, part: Part) -> None:
 
 def check(api: Api, parts: Parts) -> None:
     """Raise PlatformError unless the cluster has everything that the file names."""
-    refuse(problems(api, parts))
+    raise_if_any(problems(api, parts))
 
 
 def refusal(fault: str, granted: list[str]) -> str:

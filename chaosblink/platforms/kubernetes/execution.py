@@ -26,7 +26,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Throttled, connection, retry_after
 from chaosblink.platforms.kubernetes.manifests import Applier, render
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 ENDS_WITHIN_S = 1800.0
 """Timeout of a command in seconds; copying a run folder takes longest."""
@@ -157,7 +157,7 @@ def reader(api: Api, image: str) -> Iterator[Reader]:
     applier = Applier(api)
     applier.apply(objects)
     try:
-        require(
+        wait_or_fail(
             lambda: api.pod(names.NAMESPACE, name)["status"].get("phase") == "Running",
             READY_WITHIN_S,
             f"run folders cannot be copied: {name} runs",

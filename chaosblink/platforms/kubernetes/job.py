@@ -26,7 +26,7 @@ from chaosblink.system import plugins, subject
 from chaosblink.system.environment import DESCRIPTION, SUMMARY_FOLLOWS
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.version import commit
-from chaosblink.waiting import Timeout, require, until
+from chaosblink.waiting import Timeout, until, wait_or_fail
 
 STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
@@ -97,7 +97,7 @@ class Job:
     def stop(self) -> None:
         """Ask the command to clean up and end, and wait until its pod is gone."""
         self.remove()
-        require(lambda: self._pod() is None, ENDED_WITHIN_S, f"{self.name} has ended", every=0.5)
+        wait_or_fail(lambda: self._pod() is None, ENDED_WITHIN_S, f"{self.name} has ended", every=0.5)
 
     def remove(self) -> None:
         """Remove the Job's remaining objects; missing ones are no error."""
@@ -145,7 +145,7 @@ class Job:
             except Away as error:
                 say(f"(the log stream broke and is resumed: {error})")
             # Wait for the API, which the experiment may have stopped. The list makes even an empty state count as true.
-            [state] = require(
+            [state] = wait_or_fail(
                 lambda: [self._container_state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0
             )
             if "running" not in state:

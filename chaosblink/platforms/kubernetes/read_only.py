@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink.instances import Instance, Service, Services, refuse
+from chaosblink.instances import Instance, Service, Services, raise_if_any
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import described
@@ -32,7 +32,7 @@ class _Forwarded(FileTarget):
         self.parts = parts
         self.settings = parts.content
         self._private = private
-        refuse(described.problems_of_parts(api, parts, described.credentials))
+        raise_if_any(described.problems_of_parts(api, parts, described.credentials))
         members = described.Selected(api, parts).members()
         self._services = self.use_services(self.look_up_services(self._service))
         self.tunnels = [(each, Tunnel(api, each, each.instance.port)) for each in members]
@@ -94,4 +94,4 @@ def opened(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
             subresource = max(tunnel.refused)  # `portforward` rather than `exec`, if both were refused
             remedy = f"ask for get and create on pods/{subresource} in {member.namespace}"
             problems.append(f"{component}: you may not reach its pods; {remedy}")
-    refuse(problems)
+    raise_if_any(problems)

@@ -17,7 +17,7 @@ import sqlalchemy
 from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
-from chaosblink.instances import Service, entrances
+from chaosblink.instances import Service, split_hosts
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq, renew_account, translate_login_refusal
 from chaosblink.products.postgresql.parameters import TIMEOUTS
 from chaosblink.products.postgresql.server import IDENTITY
@@ -94,7 +94,7 @@ def _connection_options(spec: Spec) -> dict[str, object]:
     route = PostgresqlRoute.of(spec)
     # The sweeper cancels abandoned writes. It finds ours by this name, because the library's COMMIT has no comment.
     name = own_sweeper().name
-    listed = entrances(route.address, route.port)
+    listed = split_hosts(route.address, route.port)
     hosts = ",".join(host for host, _ in listed)
     ports = ",".join(str(port) for _, port in listed)
     place = {"host": hosts, "port": ports, "dbname": route.database, "application_name": name}

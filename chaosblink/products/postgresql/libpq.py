@@ -28,7 +28,7 @@ import psycopg
 from chaosblink.clients.spec import Route, Spec, secret
 from chaosblink.components import names, passwords
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
-from chaosblink.instances import LISTED, Instance, Service, entrances
+from chaosblink.instances import HOST_LIST_SETTING, Instance, Service, split_hosts
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED, split_by_host
 from chaosblink.products.postgresql.issuer import certified_name
@@ -73,7 +73,7 @@ def for_libpq() -> dict[str, str]:
 
 def parameters(address: str, port: int, user: str, database: str, password: str) -> dict[str, Any]:
     """Return connection parameters that detect a dead peer, which `statement_timeout` alone does not."""
-    places = entrances(address, port)
+    places = split_hosts(address, port)
     return {
         "host": ",".join(host for host, _ in places),
         "port": port if len(places) < 2 else ",".join(str(own) for _, own in places),
@@ -98,7 +98,9 @@ def secured(sslmode: str, ca_file: str) -> dict[str, str]:
 
 def _extra_parameters(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
-    default_attributes = "read-write" if service.has(LISTED) else ""  # in a list of hosts, search for the primary
+    default_attributes = (
+        "read-write" if service.has(HOST_LIST_SETTING) else ""
+    )  # in a list of hosts, search for the primary
     attributes = service.value("target_session_attrs", default_attributes)
     further = {"options": service.value("options"), "target_session_attrs": attributes}
     further |= {name: service.value(name) for name in PROTECTIONS}
@@ -347,6 +349,6 @@ class PostgresqlRoute(Route):
             sslmode=service.value("sslmode"),
             ca_file=service.ca_file,
             further=_extra_parameters(service),
-            listed=service.has(LISTED),
+            listed=service.has(HOST_LIST_SETTING),
             schema="" if "search_path" in service.value("options") else service.value("schema"),
         )

@@ -18,7 +18,7 @@ import psycopg
 from psycopg.rows import dict_row
 
 from chaosblink.components.rules import NotChecked, Servers
-from chaosblink.instances import ENDPOINT, Instance, one_line
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, one_line
 from chaosblink.products.postgresql import libpq, server_files
 from chaosblink.products.postgresql.description import PATRONI
 from chaosblink.products.postgresql.server import ROLE, Postgresql
@@ -160,7 +160,7 @@ def read_state(servers: Postgresql, server: Instance) -> State:
     with read_only_transaction(servers, server, strongest_account(servers)) as link:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
         denied = set(functions) - {row["name"] for row in query_rows(link, ALLOWED, functions)}
-        is_managed_service = servers.service.has(ENDPOINT)
+        is_managed_service = servers.service.has(MANAGED_ENDPOINT)
         if is_managed_service:
             denied.update(_NOT_FOR_MANAGED_SERVICES)
         answers = {}

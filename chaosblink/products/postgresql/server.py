@@ -21,8 +21,8 @@ from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link
 from chaosblink.components.server import Bound, Findings, Library, Server
 from chaosblink.components.signs import Signs
 from chaosblink.components.waits import Wait
-from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
+from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
+from chaosblink.instances import HOST_LIST_SETTING, MANAGED_ENDPOINT, Instance, PlatformError, one_line, server_name_at
 from chaosblink.products.postgresql.description import ADVICE, SIGNS, SYNC_STANDBY_NAMES, PoolerEntry, PostgresqlEntry
 from chaosblink.products.postgresql.disk import PostgresqlDisk
 from chaosblink.recording.readiness import Size
@@ -106,10 +106,10 @@ class Postgresql(Server):
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # each commit is flushed by two servers
     """Milliseconds between the writes of a client that keeps its connection, and of one that reconnects each time."""
     stages: ClassVar = {  # the log lines that mark the stages of a failover
-        DETECTED: ("unable to reconnect to node",),
-        PROMOTING: ("received promote request",),
-        FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
-        REJOINING: ("entering standby mode",),
+        STAGE_DETECTED: ("unable to reconnect to node",),
+        STAGE_PROMOTING: ("received promote request",),
+        STAGE_FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
+        STAGE_REJOINING: ("entering standby mode",),
     }
     _awaited = ""
     """The only server that was missing at the last check of redundancy."""
@@ -125,7 +125,7 @@ class Postgresql(Server):
     @classmethod
     def asks(cls, known: Known) -> Question:
         """Ask a managed service only for its role, because every refusal would be an error in its log."""
-        return ROLE if cls.name in known.services and known.services[cls.name].has(ENDPOINT) else cls.question
+        return ROLE if cls.name in known.services and known.services[cls.name].has(MANAGED_ENDPOINT) else cls.question
 
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
@@ -207,7 +207,7 @@ class Postgresql(Server):
         except psycopg.Error as error:
             return Findings([f"{primary.name}: {_on_one_line(error)}"])
         # Match a standby by its application name, or else by its address.
-        by_address = {name_at(standbys, address): state for _, address, *state in senders if address}
+        by_address = {server_name_at(standbys, address): state for _, address, *state in senders if address}
         by_name = {name: state for name, _, *state in senders}
         states = by_address | by_name
         troubles = [
@@ -313,7 +313,7 @@ class Postgresql(Server):
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
-        if not instance and self.service.has(LISTED):  # a list of hosts, in which libpq finds the primary
+        if not instance and self.service.has(HOST_LIST_SETTING):  # a list of hosts, in which libpq finds the primary
             address = (self.service.address, self.service.port)
         parameters = libpq.parameters(*address, *account) | libpq.for_service(self.service, *address)
         options = f"{parameters.pop('options', '')} -c statement_timeout={int(PATIENCE_S * 1000)}"

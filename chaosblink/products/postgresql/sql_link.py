@@ -14,7 +14,7 @@ import psycopg
 
 from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
-from chaosblink.instances import Instance, entrances
+from chaosblink.instances import Instance, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.libpq import (
     REFUSALS,
@@ -45,7 +45,9 @@ class SqlLink(Link):
         """`fallback` replaces the query if the server refuses one of its functions."""
         self._query = query
         self._fallback = fallback
-        names.prepare(*(host for host, _ in entrances(instance.address)))  # resolves the names ahead of the first query
+        names.prepare(
+            *(host for host, _ in split_hosts(instance.address))
+        )  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
             account = account_of(service)
             own = for_service(service, instance.address, instance.port)

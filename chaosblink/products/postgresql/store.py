@@ -24,7 +24,7 @@ from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Settings
 from chaosblink.components import asking
 from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.server import CATCHES_UP_S
-from chaosblink.instances import Instance, PlatformError, authority, entrances, one_line
+from chaosblink.instances import Instance, PlatformError, authority, one_line, split_hosts
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import server as postgresql
 from chaosblink.products.postgresql.description import MANAGED_BY, PATRONI, PATRONI_SESSIONS
@@ -167,7 +167,7 @@ class Postgresql(Store):
             link.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
             try:
                 if self._route.listed:  # the service is a list of hosts
-                    for host, port in entrances(self._route.address, self._route.port):
+                    for host, port in split_hosts(self._route.address, self._route.port):
                         self._check_host(replace(leader, address=host, port=port))
                 for _ in range(CONNECTIONS):
                     self._commit("INSERT INTO chaos_check VALUES ('')")

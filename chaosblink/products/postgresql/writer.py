@@ -29,8 +29,8 @@ from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
-from chaosblink.history import DIRECT, Outcome, Transfer, kind_of, write_lines
-from chaosblink.instances import ENDPOINT, Service, entrances
+from chaosblink.history import PATIENT_DIRECT, Outcome, Transfer, append_records, client_kind_of
+from chaosblink.instances import MANAGED_ENDPOINT, Service, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
 from chaosblink.products.postgresql.libpq import (
@@ -188,7 +188,7 @@ class PostgresqlPath:
         self._patient = path.patient
         self._hosts = turns(route.address)
         """Yields the hosts in a rotating order, so that connections spread over several poolers."""
-        places = entrances(route.address, route.port)
+        places = split_hosts(route.address, route.port)
         self._search = Search(places)
         """Orders the hosts if they are a list of servers, among which we must find the primary."""
         names.prepare(*(host for host, _ in places))  # resolves the names ahead of the first write
@@ -298,7 +298,7 @@ class PostgresqlPath:
             return False
         address, accounts_before_transfer, identity = row
         if accounts_before_transfer:
-            write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, accounts_before_transfer)])
+            append_records(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, accounts_before_transfer)])
         attempt.server = self._server_name(address, identity)
         return True
 
@@ -345,7 +345,7 @@ class PatientPostgresql(PostgresqlPath):
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)
         self._kept = Pool(self._connect, path.connections, RETRY_AFTER_S, full=True)
-        self._direct = kind_of(path.path) == DIRECT
+        self._direct = client_kind_of(path.path) == PATIENT_DIRECT
         # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
 
@@ -360,7 +360,7 @@ class PatientPostgresql(PostgresqlPath):
             "host": ",".join(server.address for server in servers),
             "port": ",".join(str(server.port) for server in servers),
         }
-        is_managed_service = self._spec.services.get("postgresql", Service()).has(ENDPOINT)
+        is_managed_service = self._spec.services.get("postgresql", Service()).has(MANAGED_ENDPOINT)
         if is_managed_service:  # it has only the clients' address
             hosts = {}
         return await self._dial(**hosts, target_session_attrs="primary")

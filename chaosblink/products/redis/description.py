@@ -33,7 +33,7 @@ from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installe
 from chaosblink.components.server import Library
 from chaosblink.components.signs import ContainerFacts, Door, Guess, Members, RunningServers, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
-from chaosblink.instances import ENDPOINT, Service
+from chaosblink.instances import MANAGED_ENDPOINT, Service
 
 if TYPE_CHECKING:
     from chaosblink.products.redis import survey
@@ -90,7 +90,7 @@ class RedisEntry(Entry):
 
     @classmethod
     def contradictions(cls, written: Mapping[str, str]) -> Iterator[str]:
-        if "db" in written and ENDPOINT not in written:
+        if "db" in written and MANAGED_ENDPOINT not in written:
             yield "db: only an entry with an endpoint takes it"
 
     @classmethod
@@ -105,7 +105,7 @@ class RedisEntry(Entry):
     def environment(cls, service: Service) -> dict[str, str]:
         """Return the variables that give TLS settings to our client processes, for Redis and its Sentinels alike."""
         variables = {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: service.files.get("certificate", "")}
-        connects_by_name = service.has(ENDPOINT) and service.value(TLS) == "yes"
+        connects_by_name = service.has(MANAGED_ENDPOINT) and service.value(TLS) == "yes"
         if not connects_by_name:
             variables[BY_ADDRESS] = "yes"
         if service.value(TLS) == "unverified":

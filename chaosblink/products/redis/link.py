@@ -28,7 +28,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 from chaosblink.clients.spec import Route, Spec
 from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
-from chaosblink.instances import ENDPOINT, Instance, Service
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, Service
 from chaosblink.platforms.file import rotation
 from chaosblink.products.redis import certificates
 
@@ -73,7 +73,7 @@ class RedisRoute(Route):
             wait=spec.confirmed,
             username=service.value("username"),
             sentinel_username=sentinel.value("username"),
-            managed=service.has(ENDPOINT),
+            managed=service.has(MANAGED_ENDPOINT),
             db=int(service.value("db", "0")),
         )
 
@@ -101,7 +101,7 @@ class CommandLink(Link):
         if service := known.services.get(instance.component):
             self._username = service.value("username")
             self._password = service.value("password")
-            if service.has(ENDPOINT):
+            if service.has(MANAGED_ENDPOINT):
                 self._connection = endpoint_connection
                 names.prepare(instance.address)
         else:

@@ -13,8 +13,8 @@ from __future__ import annotations
 import json
 from itertools import pairwise
 
-from chaosblink.history import CONFIRMED, PATIENT_KINDS, kind_of, store_of
-from chaosblink.instances import ENDPOINT
+from chaosblink.history import PATIENT_CONFIRMED, PATIENT_KINDS, client_kind_of, store_of
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, is_plain
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -29,12 +29,12 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
     master_was_read = any(copy.role in LEADERS for copy in copies)
     every_writer_waits = only_confirmed_count(recorded)
-    is_managed_service = ENDPOINT in recorded.proof
+    is_managed_service = MANAGED_ENDPOINT in recorded.proof
     waiting_writers = () if is_managed_service else PATIENT_KINDS
     ids_by_kind: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
     for op in recorded.written:
         if op.outcome == "ok" and store_of(op.path) == recorded.store:
-            waited = not is_plain(op) and (every_writer_waits or kind_of(op.path) in waiting_writers)
+            waited = not is_plain(op) and (every_writer_waits or client_kind_of(op.path) in waiting_writers)
             ids_by_kind["confirmed" if waited else "plain"].add(op.id)
     longest_wait_ms = _longest_wait_ms(recorded)
     tallies = {}
@@ -47,7 +47,7 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
 
 def _longest_wait_ms(recorded: Round) -> float | None:
     """Return the longest time in which WAIT confirmed nothing, up to the end of the last attempt."""
-    tried = [op for op in recorded.patient if kind_of(op.path) == CONFIRMED]
+    tried = [op for op in recorded.patient if client_kind_of(op.path) == PATIENT_CONFIRMED]
     confirmed = sorted(op.end for op in tried if op.outcome == "ok")
     if not confirmed:
         return None

@@ -21,8 +21,8 @@ from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link
 from chaosblink.components.server import Bound, Findings, Library, Server
 from chaosblink.components.signs import Signs
 from chaosblink.components.waits import Wait
-from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
+from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError, Service
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 from chaosblink.products.redis.disk import RedisDisk
@@ -108,10 +108,10 @@ class Redis(_RedisOrSentinel):
     has_sets = True
     intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}  # milliseconds between each client's operations
     stages: ClassVar = {  # the log lines that mark the stages of a failover
-        DETECTED: (r"\+odown master set-{set} ",),
-        PROMOTING: ("MASTER MODE enabled",),
-        FIRST_WRITE: ("Synchronization with replica .* succeeded|Partial resynchronization request .* accepted",),
-        REJOINING: ("Connecting to MASTER",),
+        STAGE_DETECTED: (r"\+odown master set-{set} ",),
+        STAGE_PROMOTING: ("MASTER MODE enabled",),
+        STAGE_FIRST_WRITE: ("Synchronization with replica .* succeeded|Partial resynchronization request .* accepted",),
+        STAGE_REJOINING: ("Connecting to MASTER",),
     }
     elected_by = "sentinel"
     rejoin_ms: float | None = None
@@ -135,7 +135,9 @@ class Redis(_RedisOrSentinel):
     @classmethod
     def asks(cls, known: Known) -> Question:
         """Ask a managed service only with INFO."""
-        return Commands((REPLICATION,)) if known.services.get(cls.name, Service()).has(ENDPOINT) else cls.question
+        return (
+            Commands((REPLICATION,)) if known.services.get(cls.name, Service()).has(MANAGED_ENDPOINT) else cls.question
+        )
 
     @classmethod
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:

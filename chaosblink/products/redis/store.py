@@ -24,8 +24,17 @@ from redis.sentinel import Sentinel
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Settings, Store, Write, stock_id
-from chaosblink.history import CONFIRMED, DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
-from chaosblink.instances import Instance, PlatformError, Service, authority, entrances, reached_at
+from chaosblink.history import (
+    EDGE_REDIS,
+    PATIENT_CONFIRMED,
+    PATIENT_DIRECT,
+    PATIENT_PLAIN,
+    PATIENT_VIA_EDGE,
+    client_kind_of,
+    read_operations,
+    store_of,
+)
+from chaosblink.instances import Instance, PlatformError, Service, authority, reachable_address, split_hosts
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
@@ -53,21 +62,21 @@ class Redis(Store):
         self._keys = [key(spec.run, path.path) for path in spec.paths if store_of(path.path) == store]
 
     def writer(self, path: PathSpec) -> Path:
-        return (RedisReadPath if kind_of(path.path) == "read" else RedisPath)(self.spec, path)
+        return (RedisReadPath if client_kind_of(path.path) == "read" else RedisPath)(self.spec, path)
 
     def patient_paths(self) -> list[str]:
         """Return paths that confirm each write with WAIT, or a plain one if they cannot.
 
         The timed writers never wait for a replica, because a set serves them without one.
         """
-        confirmed = [f"{self.name}/{CONFIRMED}"] if self._route.wait else []
+        confirmed = [f"{self.name}/{PATIENT_CONFIRMED}"] if self._route.wait else []
         if self._route.managed:
-            return [f"{self.name}/{THROUGH_EDGE}", *confirmed]
+            return [f"{self.name}/{PATIENT_VIA_EDGE}", *confirmed]
         if not self._can_wait():
-            return confirmed or [f"{self.name}/{PLAIN}"]
-        paths = [f"{self.name}/{DIRECT}"]
+            return confirmed or [f"{self.name}/{PATIENT_PLAIN}"]
+        paths = [f"{self.name}/{PATIENT_DIRECT}"]
         if self._has_proxy and (self._is_administrator or self._route.is_proxied):
-            paths.insert(0, f"{EDGE_REDIS}/{THROUGH_EDGE}")
+            paths.insert(0, f"{EDGE_REDIS}/{PATIENT_VIA_EDGE}")
         return paths + confirmed
 
     def _can_wait(self) -> bool:
@@ -99,7 +108,7 @@ class Redis(Store):
         can_run = {"read": self._is_administrator, "redis-py": self._has_proxy and may_overwrite}
         if self._route.managed or self._route.is_proxied:
             can_run |= {"redis-py": True, "redis-py+Sentinel": False}
-        return can_run.get(kind_of(path.path), True)
+        return can_run.get(client_kind_of(path.path), True)
 
     @property
     def _is_administrator(self) -> bool:
@@ -180,13 +189,13 @@ class Redis(Store):
     def _reached_by_clients(self) -> Instance | None:
         """Return the server behind the proxy, or else the one that a Sentinel names. Its name is its own address."""
         if self._route.is_proxied:
-            proxy = _server_at(*entrances(self._route.edge_address, self._route.edge_port)[0])
+            proxy = _server_at(*split_hosts(self._route.edge_address, self._route.edge_port)[0])
             with self._connect(proxy) as link:
                 return replace(proxy, name=str(link.client_info()["laddr"]))
         for sentinel in self.spec.of("sentinel"):
             with suppress(PlatformError):
                 watched = self._master_entry(sentinel)
-                place = reached_at(self.servers, watched["ip"], int(watched["port"]))
+                place = reachable_address(self.servers, watched["ip"], int(watched["port"]))
                 return _server_at(*place, name=authority(*place))
         return None
 
@@ -242,13 +251,13 @@ class Redis(Store):
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self.spec.of("sentinel"):
             watched = self._master_entry(sentinel)
-            address, port = reached_at(self.servers, watched["ip"], int(watched["port"]))
+            address, port = reachable_address(self.servers, watched["ip"], int(watched["port"]))
             named = replace(leader, address=address, port=port)
             if self._run_id(named) != leading:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")
         if self._route.is_proxied:
-            for host, port in entrances(self._route.edge_address, self._route.edge_port):
+            for host, port in split_hosts(self._route.edge_address, self._route.edge_port):
                 self._check_proxy(replace(leader, address=host, port=port), leading)
         try:
             with self._connect(leader) as link:
@@ -318,7 +327,7 @@ class _Sentinels(Sentinel):
             addresses = [(server.address, server.port) for server in now]
             self._known = now
             self.sentinels = Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
-        return reached_at(self._spec.of("redis"), *super().discover_master(service_name))
+        return reachable_address(self._spec.of("redis"), *super().discover_master(service_name))
 
 
 def sentinel_client(spec: Spec, number: int) -> Write:

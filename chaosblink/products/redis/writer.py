@@ -26,8 +26,8 @@ from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Path, Pool, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
-from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
-from chaosblink.instances import Instance, entrances, reached_at
+from chaosblink.history import PATIENT_DIRECT, PATIENT_PLAIN, Outcome, client_kind_of
+from chaosblink.instances import Instance, reachable_address, split_hosts
 from chaosblink.products.redis.errors import code, is_certain, reason
 from chaosblink.products.redis.link import RedisRoute, command, connection, endpoint_connection, log_in
 
@@ -217,12 +217,12 @@ class RedisPath(Path):
             host = ""
             try:
                 host, port = await self._master.find()
-                return await self._dial(*reached_at(self._spec.of("redis"), host, port))
+                return await self._dial(*reachable_address(self._spec.of("redis"), host, port))
             except BaseException:
                 self._doubt(host)
                 raise
         assert self._edges is not None
-        *earlier, last = entrances(",".join(next(self._edges)), self._route.edge_port)
+        *earlier, last = split_hosts(",".join(next(self._edges)), self._route.edge_port)
         for entrance in earlier:
             with contextlib.suppress(RedisError, OSError):
                 return await self._dial(*entrance)
@@ -232,7 +232,7 @@ class RedisPath(Path):
         """Return the server behind a proxy; empty if the account, the proxy or a Redis before 6.2 does not tell."""
         with contextlib.suppress(ResponseError):
             info = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
-            return self._spec.name_of("redis", *entrances(info["laddr"])[0])
+            return self._spec.name_of("redis", *split_hosts(info["laddr"])[0])
         return ""
 
     async def _dial(self, address: str, port: int) -> Connection:
@@ -261,7 +261,7 @@ def _master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | No
     """Return how a path asks the Sentinels for its master; None if it writes through a proxy or an endpoint."""
     store = path.partition("/")[0]
     is_edge_path = store == "redis-master"  # other stores are named after their set, as in `redis-1`
-    if is_edge_path or route.managed or (route.is_proxied and kind_of(path) != DIRECT):
+    if is_edge_path or route.managed or (route.is_proxied and client_kind_of(path) != PATIENT_DIRECT):
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
@@ -363,7 +363,7 @@ class PatientRedis(RedisPath):
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
         self._kept = Pool(self._connect, path.connections, full=True)
-        self._wait = self._route.wait if self._route.managed else kind_of(path.path) != PLAIN
+        self._wait = self._route.wait if self._route.managed else client_kind_of(path.path) != PATIENT_PLAIN
         self._asks_who = not self._master and not self._route.managed
 
     async def _connect(self) -> Connection:

@@ -21,7 +21,7 @@ from chaosblink.components.questions import Answer, Ask, Http, Known, Page, Posi
 from chaosblink.components.server import Findings, Redundancy, Server
 from chaosblink.components.signs import Signs
 from chaosblink.components.waits import LEADER, Wait
-from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
+from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import Instance, one_line
 from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, CONFIGURATION, RAFT
 from chaosblink.products.vault.description import ADVICE, SIGNS, VaultEntry
@@ -46,10 +46,10 @@ class Vault(Server):
     intervals: ClassVar = {"persistent": 50, "fresh": 100}  # each write is flushed by two servers
     """Milliseconds between the writes of a client that keeps its connection, and of one that reconnects each time."""
     stages: ClassVar = {  # the log lines that mark the stages of a failover
-        DETECTED: ("heartbeat timeout reached",),
-        PROMOTING: ("entering leader state",),
-        FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
-        REJOINING: (r"pipelining replication: .*Voter {old} ",),
+        STAGE_DETECTED: ("heartbeat timeout reached",),
+        STAGE_PROMOTING: ("entering leader state",),
+        STAGE_FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
+        STAGE_REJOINING: (r"pipelining replication: .*Voter {old} ",),
     }
     leader_runs_ahead = False
     takes_clock_jumps = True

@@ -23,7 +23,7 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Obstacle, Settings, Store, Write
 from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
-from chaosblink.history import DIRECT, kind_of
+from chaosblink.history import PATIENT_DIRECT, client_kind_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
@@ -64,7 +64,7 @@ class Vault(Store):
         return VaultPath(self.spec, path)
 
     def patient_writer(self, path: PathSpec) -> Path:
-        return DirectVault(self.spec, path) if kind_of(path.path) == DIRECT else self.writer(path)
+        return DirectVault(self.spec, path) if client_kind_of(path.path) == PATIENT_DIRECT else self.writer(path)
 
     def stock_client(self, name: str) -> Write:  # noqa: ARG002
         from chaosblink.products.vault import applications  # its library is slow to import

@@ -25,7 +25,7 @@ from chaosblink.clients.spec import PathSpec, Route, Spec, secret
 from chaosblink.components import names
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
-from chaosblink.instances import LISTED, Service, authority, entrances
+from chaosblink.instances import HOST_LIST_SETTING, Service, authority, split_hosts
 from chaosblink.platforms.file import rotation
 
 
@@ -55,13 +55,13 @@ class VaultRoute(Route):
 
     def at(self, address: str, port: int) -> Self:
         """Return the route to one host or server, with the name that its certificate must have."""
-        service = Service(self.address, self.port, {LISTED: "yes"} if self.listed else {})
+        service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
         host = names.certified(service, address, port, self.host)
         return replace(self, address=address, port=port, host=host, listed=False)
 
     def ways(self) -> list[Self]:
         """Return a route to each host of a list, or else this route."""
-        return [self.at(*each) for each in entrances(self.address, self.port)] if self.listed else [self]
+        return [self.at(*each) for each in split_hosts(self.address, self.port)] if self.listed else [self]
 
     def role(self) -> dict[str, str]:
         """Return what an AppRole's login takes."""
@@ -83,7 +83,7 @@ class VaultRoute(Route):
             token_file=service.files.get("token", ""),
             mount=service.value("mount"),
             curve=service.value("curve"),
-            listed=service.has(LISTED),
+            listed=service.has(HOST_LIST_SETTING),
         )
 
 
@@ -194,7 +194,7 @@ class VaultPath:
         self._token = ""
         self._search = Search(self._route.ways())
         self._clients: dict[VaultRoute, aiohttp.ClientSession] = {}
-        names.prepare(*(host for host, _ in entrances(self._route.address)))
+        names.prepare(*(host for host, _ in split_hosts(self._route.address)))
 
     async def open(self) -> None:
         """Log in once, because a token survives a change of leader."""

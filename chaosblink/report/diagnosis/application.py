@@ -1,15 +1,15 @@
 """Explains a round in which the store took writes again, while the user's application did not follow it.
 
 A round is one injection of a fault, and a path is one measuring client. Some paths write straight to the store (the
-replicated database), and those that begin with OWN_PATH call the user's applications. The diagnosis of a broken promise
-compares the two, to tell a slow failover from an application that does not reconnect.
+replicated database), and those that begin with USER_PATH_PREFIX call the user's applications. The diagnosis of a broken
+promise compares the two, to tell a slow failover from an application that does not reconnect.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from chaosblink.history import OWN_PATH, store_of
+from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.judgement.impact.downtime import downtimes, of_servers
@@ -31,10 +31,10 @@ def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigu
     if not store_outage or not store_outage.complete:
         return None
     store_was_late = store_downtime.verdict == FAIL and not store_downtime.in_time
-    is_an_application = store_outage.outage.path.startswith(OWN_PATH)  # then there is no store to compare with
+    is_an_application = store_outage.outage.path.startswith(USER_PATH_PREFIX)  # then there is no store to compare with
     if store_was_late or is_an_application:
         return None
-    applications = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
+    applications = [path for path in broken.terms.paths if path.startswith(USER_PATH_PREFIX)]
     outages = (path.outage for path in figures.paths if path.path in applications and path.outage)
     return next((outage for outage in outages if outage.ms >= store_outage.ms + BRIEF_MS), None)
 
@@ -47,5 +47,5 @@ def both_times(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigure
     store = class_of(product).title
     back = f"took writes again after {seconds(store_outage.ms)}" if store_outage.ms else "kept taking writes"
     down = "was down for" if outage.ended else "was still down after"
-    name = store_of(outage.path).removeprefix(OWN_PATH)
+    name = store_of(outage.path).removeprefix(USER_PATH_PREFIX)
     return f"{store} {back}, but your application ({name}) {down} {seconds(outage.ms)}."

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from chaosblink.components.advice import Likely
-from chaosblink.history import LOCUST
+from chaosblink.history import LOCUST_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names, seconds
 from chaosblink.judgement.checkers.leaders import TwoLeaders
@@ -314,7 +314,7 @@ def _failed_requests(broken: Verdict, figures: RoundFigures, stages: Sequence[Ou
     promised_paths = [figures.recorded.named(path) for path in broken.terms.paths]
     reasons = Counter[str]()
     for error in figures.errors:
-        path = LOGIN if error.path == LOCUST else error.path  # Locust's requests count as logins
+        path = LOGIN if error.path == LOCUST_PATH else error.path  # Locust's requests count as logins
         if error.reason and path in promised_paths:
             reasons[error.reason] += error.operations
     server_messages = {text for _, text in figures.evidence.errors}

@@ -242,9 +242,9 @@ def _before_earlier_faults(recorded: Round) -> Iterator[str]:
 
 def _warnings(log: Path, recorded: Round) -> Iterator[_Warning]:
     """Yield the warnings of one of a round's logs; none if their time after the fault is unknown."""
-    if recorded.t0 is None or not (clock := WallClock.of(recorded.settings)):
+    if recorded.t0 is None or not (clock := WallClock.of_round(recorded.settings)):
         return
-    for ms, line in _timed_lines(log, clock.at(recorded.t0).timestamp()):
+    for ms, line in _timed_lines(log, clock.utc_time(recorded.t0).timestamp()):
         level, text = _level_and_text(line)
         is_continuation = line[:1].isspace()
         # An error of the operating system counts even if the server logs it without a level, or as a mere LOG.

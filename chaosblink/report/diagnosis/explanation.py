@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
-from chaosblink.history import OWN_PATH, store_of
+from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import EACH, Downtime, RoundDowntime
 from chaosblink.report.rounds.figures import RoundFigures
@@ -181,7 +181,7 @@ def _later_stages(worst: RoundDowntime[RoundFigures], back_ms: float, later_ms: 
 def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Milestone]:
     """Return the milestones on the way to `back_ms`, when writes succeeded again, in their order."""
     course = worst.round.course
-    is_application = worst.outage.path.startswith(OWN_PATH)
+    is_application = worst.outage.path.startswith(USER_PATH_PREFIX)
     # The failover concerns only the clients of that store, and the user's applications, which may use any store.
     depends_on_failover = is_application or store_of(worst.outage.path) == course.store
     leader_ms = course.leader_ms if depends_on_failover else None

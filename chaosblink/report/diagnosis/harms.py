@@ -3,7 +3,7 @@
 A promise is an assertion about an experiment, and says what should have happened. The "harm" says what happened
 instead. The tables below have a template for each checker, the function that tests a promise, and `harm` fills it in.
 
-A path is one measuring client; those that begin with OWN_PATH call the user's own applications. Victims are the
+A path is one measuring client; those that begin with USER_PATH_PREFIX call the user's own applications. Victims are the
 servers that the fault hit.
 """
 
@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from chaosblink.history import OWN_PATH, kind_of, store_of
+from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import What, names, seconds
 from chaosblink.judgement.impact.downtime import downtimes
@@ -75,13 +75,15 @@ def _only_relapsed(broken: Verdict) -> bool:
 def _late_libraries(broken: Verdict) -> list[str]:
     """Return the client libraries that broke the promise, except those that the user's applications do not use."""
     facts = [fact for fact in broken.facts if not fact.is_about(What.UNUSED_LIBRARY)]
-    return list(dict.fromkeys(kind_of(client) for fact in facts for client in fact.clients))
+    return list(dict.fromkeys(client_kind_of(client) for fact in facts for client in fact.clients))
 
 
 def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return what was down, such as `writes` or `requests to shop`."""
     paths = broken.terms.paths
-    if applications := [store_of(path).removeprefix(OWN_PATH) for path in paths if path.startswith(OWN_PATH)]:
+    if applications := [
+        store_of(path).removeprefix(USER_PATH_PREFIX) for path in paths if path.startswith(USER_PATH_PREFIX)
+    ]:
         return f"requests to {names(applications)}"
     if LOGIN not in paths:
         return "reads" if all(path.endswith("/read") for path in paths) else "writes"
@@ -102,8 +104,8 @@ def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
             if each.store in figures.recorded.stores(promised_stores)
         ]
     )
-    is_application = promised_stores.startswith(OWN_PATH)
-    where = f" by the {promised_stores.removeprefix(OWN_PATH)} application" if is_application else ""
+    is_application = promised_stores.startswith(USER_PATH_PREFIX)
+    where = f" by the {promised_stores.removeprefix(USER_PATH_PREFIX)} application" if is_application else ""
     allowance = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
         (sums.lost, "acknowledged write", f"lost{where}{allowance}"),

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaosblink.components.waits import LEADER
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -167,7 +167,7 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
     server = class_of(recorded.led)
     warning = f"Not tried: a crash of {server.title or recorded.led} with lagging replicas, which can lose writes"
     name = f"{recorded.led}-{server.leading}-lag-kill"
-    if ENDPOINT in recorded.proof:
+    if MANAGED_ENDPOINT in recorded.proof:
         yield f"{warning}. That cannot be tried through an endpoint."
     elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
         yield f"{warning} (`{name}`)."

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from chaosblink.history import OWN_LOAD, OWN_PATH
+from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX
 from chaosblink.judgement.checkers import readiness
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
@@ -78,7 +78,11 @@ def _helped(run: Run) -> Iterator[str]:
 def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
     """Warn on a platform file's servers, whose target is PLACE/NAME, that no application was measured."""
     paths = {path for each in rounds for path in each.settings.get("paths", ())}
-    if paths and "/" in run.target and not any(path.startswith(OWN_PATH) or path == OWN_LOAD for path in paths):
+    if (
+        paths
+        and "/" in run.target
+        and not any(path.startswith(USER_PATH_PREFIX) or path == USER_LOCUSTFILE_PATH for path in paths)
+    ):
         yield "Your application was not tested: add it under `paths`."
 
 

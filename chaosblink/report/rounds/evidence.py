@@ -4,7 +4,7 @@ A round is one injection of a fault, at `hit_at` (ns), and victims are the serve
 moments of the failover, in ms after the fault. A store is one replicated database, and a path is one measuring client.
 A stock client is a client library with its default settings; its operations are in `recorded.applications`.
 
-STATES events are snapshots of all servers, taken at the end of the fault and at the end of the round.
+SERVER_STATES_EVENT events are snapshots of all servers, taken at the end of the fault and at the end of the round.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from chaosblink.history import STATES, Operation, WallClock, kind_of, store_of
+from chaosblink.history import SERVER_STATES_EVENT, Operation, WallClock, client_kind_of, store_of
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
 from chaosblink.judgement.checkers.rounds import Round
@@ -68,7 +68,12 @@ def evidence(recorded: Round, course: Course) -> Evidence:
         *_states(recorded),
         *_files(recorded),
     ]
-    obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
+    obstacles = (
+        line
+        for event in recorded.events
+        if event.kind == SERVER_STATES_EVENT
+        for line in event.data.get("obstacles", ())
+    )
     return Evidence(
         sentences=sentences,
         losses=lost,
@@ -114,7 +119,7 @@ def _role_changes(recorded: Round) -> Iterator[int]:
 
 def _snapshots(recorded: Round) -> list[dict[str, Any]]:
     """Return the snapshots of the servers' states that are not empty."""
-    return [event.data for event in recorded.events if event.kind == STATES and event.data["servers"]]
+    return [event.data for event in recorded.events if event.kind == SERVER_STATES_EVENT and event.data["servers"]]
 
 
 def _dead_bystanders(recorded: Round) -> list[str]:
@@ -127,14 +132,14 @@ def _dead_bystanders(recorded: Round) -> list[str]:
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:
     """Yield a sentence with the main moments as times of day, so that the user can find them in logs."""
-    if not (clock := WallClock.of(recorded.settings)):
+    if not (clock := WallClock.of_round(recorded.settings)):
         return
     is_maintenance = maintenance_facts(recorded)  # the user's own command ran in place of a fault
     beginning = "The maintenance began" if is_maintenance else f"The fault hit {names(victims_of(recorded))}"
     later_ms = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
     later = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
-    clauses = [f"{beginning} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"]
-    clauses += [f"{what} at {clock.at(at):%H:%M:%S}" for at, what in later]
+    clauses = [f"{beginning} at {clock.utc_time(recorded.hit_at):%H:%M:%S} UTC"]
+    clauses += [f"{what} at {clock.utc_time(at):%H:%M:%S}" for at, what in later]
     yield "; ".join(clauses) + "."
 
 
@@ -148,7 +153,7 @@ def _hung_clients(recorded: Round) -> Iterator[str]:
     hung_by_store: dict[str, set[str]] = {}
     for op in recorded.applications:
         if op.path in recorded.clients and _hung_while_others_wrote(recorded, op):
-            hung_by_store.setdefault(store_of(op.path), set()).add(kind_of(op.path))
+            hung_by_store.setdefault(store_of(op.path), set()).add(client_kind_of(op.path))
     for store, clients in sorted(hung_by_store.items()):
         yield (
             f"{names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
@@ -180,7 +185,7 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
     began_before = recorded.hit_at + min(course.leader_ms, _STUCK_MS) * 1e6
     fault_end = recorded.hit_at + course.undone_ms * 1e6
     hung = {op.path for op in recorded.applications if op.start < began_before and op.end > fault_end}
-    if not (clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store)):
+    if not (clients := sorted(client_kind_of(path) for path in hung if store_of(path) == course.store)):
         return
     waited = f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for"
     if course.traits.removes == "node":

@@ -4,7 +4,8 @@ That decides which cause the report may name. Writes that the victim (the server
 it went down point to asynchronous replication. Writes that it acknowledged after its return point to two leaders.
 
 A round is one injection of a fault, at `hit_at`; all moments are in ns. A store is one replicated database, and `Peers`
-holds its servers and their terms as leader. The user's applications count as stores whose names begin with OWN_PATH.
+holds its servers and their terms as leader. The user's applications count as stores whose names begin with
+USER_PATH_PREFIX.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
 
-from chaosblink.history import OWN_PATH, Operation, WallClock, store_of
+from chaosblink.history import USER_PATH_PREFIX, Operation, WallClock, store_of
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.leaders import Peers, peers
 from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
@@ -47,7 +48,7 @@ def losses(recorded: Round) -> list[Loss]:
     hit_components = {component: peers(recorded, store) for store, component in hit_stores(recorded).items()}
     result = []
     for store, writes in lost_by_store.items():
-        is_application = store.startswith(OWN_PATH)  # which may keep its data in any of the stores
+        is_application = store.startswith(USER_PATH_PREFIX)  # which may keep its data in any of the stores
         other_causes: list[str] = []
         unreplicated = set()
         for component, group in hit_components.items():
@@ -76,11 +77,11 @@ def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
 
 
 def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
-    what = f"{counted(len(writes), 'write')} to {store.removeprefix(OWN_PATH)}"
-    if not (clock := WallClock.of(recorded.settings)):
+    what = f"{counted(len(writes), 'write')} to {store.removeprefix(USER_PATH_PREFIX)}"
+    if not (clock := WallClock.of_round(recorded.settings)):
         return f"Lost: {what}."
-    first = f"{clock.at(min(op.end for op in writes)):%H:%M:%S}"
-    last = f"{clock.at(max(op.end for op in writes)):%H:%M:%S}"
+    first = f"{clock.utc_time(min(op.end for op in writes)):%H:%M:%S}"
+    last = f"{clock.utc_time(max(op.end for op in writes)):%H:%M:%S}"
     when = f"at {first}" if first == last else f"from {first} to {last}"
     return f"Lost: {what}, acknowledged {when}."
 
@@ -89,7 +90,9 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     """Say which servers acknowledged the lost writes, and when in relation to the fault."""
     group = peers(recorded, store)
     servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
-    whole_store = f"The {store.removeprefix(OWN_PATH)} application" if store.startswith(OWN_PATH) else store
+    whole_store = (
+        f"The {store.removeprefix(USER_PATH_PREFIX)} application" if store.startswith(USER_PATH_PREFIX) else store
+    )
     who = " and ".join(servers) or whole_store
     first_s = (min(op.end for op in writes) - recorded.hit_at) / 1e9  # negative before the fault
     last_s = (max(op.end for op in writes) - recorded.hit_at) / 1e9

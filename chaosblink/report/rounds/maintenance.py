@@ -16,7 +16,7 @@ from itertools import groupby, pairwise
 from math import inf
 from typing import Any, NamedTuple
 
-from chaosblink.history import MAINTENANCE, OWN_PATH, Event, Operation, store_of
+from chaosblink.history import MAINTENANCE, USER_PATH_PREFIX, Event, Operation, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.facts import names, seconds
@@ -170,7 +170,7 @@ def _interruptions(recorded: Round) -> Iterator[Entry]:
         for (start, end), failed in zip(spans, failures_by_span, strict=True):
             lasted_s = (end - start) / 1e9
             what = counted(len(failed), "login" if store == LOGIN else "request") if failed else "nothing"
-            text = f"{store.removeprefix(OWN_PATH)}: interrupted for {seconds(1000 * lasted_s)}; {what} failed"
+            text = f"{store.removeprefix(USER_PATH_PREFIX)}: interrupted for {seconds(1000 * lasted_s)}; {what} failed"
             yield Entry(_seconds(recorded, start), HARM, text + commonest_errors(failed), lasted_s)
 
 
@@ -183,7 +183,7 @@ def _losses(recorded: Round) -> Iterator[Entry]:
         times = [op.end for op in written if op.id in lost_ids]
         for start, end in joined(((at, at) for at in times), SHORTEST_NS):
             writes = counted(sum(start <= at <= end for at in times), "write")
-            text = f"{store.removeprefix(OWN_PATH)}: lost {writes}, acknowledged from now until"
+            text = f"{store.removeprefix(USER_PATH_PREFIX)}: lost {writes}, acknowledged from now until"
             yield Entry(_seconds(recorded, start), HARM, f"{text} {_seconds(recorded, end):.1f} s")
 
 

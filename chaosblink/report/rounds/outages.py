@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from chaosblink.history import OWN_PATH, store_of
+from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.judgement.checkers.rounds import Round
@@ -71,7 +71,9 @@ class ServiceOutage:
 def service_outages(impact: Impact[RoundFigures], rounds: Sequence[RoundFigures]) -> list[ServiceOutage]:
     """Return the outages of an experiment with this impact, round by round."""
     services = {"writes": impact.writes.time, "logins": impact.logins.time}
-    services |= {f"path {store_of(each.path).removeprefix(OWN_PATH)}": each.time for each in impact.applications}
+    services |= {
+        f"path {store_of(each.path).removeprefix(USER_PATH_PREFIX)}": each.time for each in impact.applications
+    }
     return [
         ServiceOutage(name, figures, time.by_round[figures.recorded.number], time)
         for figures in rounds

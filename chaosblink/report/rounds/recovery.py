@@ -4,8 +4,9 @@ The report's diagnosis divides the outage at these moments. A round is one injec
 victims are the servers that it hit. A store is one replicated database, and a component is a product under test.
 `recorded.led` is the component whose leader the fault may change.
 
-A path is one measuring client. The `fresh` one opens a new connection for each write, and the DIRECT one bypasses any
-proxy. A stock client is a client library with its default settings; its operations are in `recorded.applications`.
+A path is one measuring client. The `fresh` one opens a new connection for each write, and the PATIENT_DIRECT one
+bypasses any proxy. A stock client is a client library with its default settings; its operations are in
+`recorded.applications`.
 """
 
 from __future__ import annotations
@@ -16,8 +17,8 @@ import msgspec
 
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.components.waits import Wait
-from chaosblink.history import DIRECT, kind_of, store_of
-from chaosblink.instances import ENDPOINT
+from chaosblink.history import PATIENT_DIRECT, client_kind_of, store_of
+from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
@@ -80,7 +81,7 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     traits = traits_of(injected[0])
     old_leader = peers(recorded).leader_at(recorded.hit_at)
     new_leader = stages.stage("new leader")
-    sees_servers = ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
+    sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
     undone_at = recorded.undone_at or recorded.reverted
     return Course(
         faults=len(injected),
@@ -117,7 +118,7 @@ def _slowest_stock_client(recorded: Round) -> tuple[str, float]:
     paths = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
     # `recorded.clients` lacks the libraries that the user's applications do not use.
     clients = recorded.clients | {client.path: client for client in unused(recorded.applications)}
-    outages = [(kind_of(path), _ended_ms(outage_of(clients[path], recorded.hit_at))) for path in sorted(paths)]
+    outages = [(client_kind_of(path), _ended_ms(outage_of(clients[path], recorded.hit_at))) for path in sorted(paths)]
     return max(outages, key=lambda name_and_ms: name_and_ms[1], default=("", 0.0))
 
 
@@ -171,6 +172,6 @@ def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
         return None
     # The leader is the cause if it still refused writes just before, or kept a direct write waiting until then.
     refused = any(op.outcome == "fail" and first_ack - brief_ns <= op.end <= first_ack for op in answered)
-    direct = [op for op in answered if op.outcome == "ok" and kind_of(op.path) == DIRECT]
+    direct = [op for op in answered if op.outcome == "ok" and client_kind_of(op.path) == PATIENT_DIRECT]
     kept_waiting = any(op.start <= first_ack - brief_ns and op.end <= first_ack + brief_ns / 2 for op in direct)
     return ms_after(first_ack, recorded.hit_at) if refused or kept_waiting else None

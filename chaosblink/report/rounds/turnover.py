@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from chaosblink.components import LEADING
-from chaosblink.history import LOCUST, Event, Operation
+from chaosblink.history import LOCUST_PATH, Event, Operation
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.logins import PATH, logins
 from chaosblink.judgement.checkers.outage import outage_of
@@ -132,7 +132,7 @@ def _follows(op: Operation, change: _Change) -> bool:
 
 def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
     """Say how many logins failed how soon after a change."""
-    kinds = Counter("background request" if op.path == LOCUST else "login" for op in failed)
+    kinds = Counter("background request" if op.path == LOCUST_PATH else "login" for op in failed)
     what = " and ".join(counted(count, kind) for kind, count in kinds.items())
     within = seconds(max(_OBSERVER_LAG_NS, *(op.end - change.at for op in failed)) / 1e6)
     when = f", {seconds((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _OBSERVER_LAG_NS else ""

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from blinkchamber.clients import mid_batch
-from chaosblink.activities import failing, inject_fault
+from chaosblink.activities import errors_fail_activity, inject_fault
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.journal import mark
 from chaosblink.platforms import Target, open_target
@@ -29,7 +29,7 @@ __all__ = [
 
 def kill_mid_batch(victim: str = "eventrelay/consumer", ttl: float = TTL_S) -> dict[str, Any]:
     """Kill a consumer of events that has begun a batch and not committed it; otherwise like `kill`."""
-    with failing(), consumer_mid_batch(open_target()):
+    with errors_fail_activity(), consumer_mid_batch(open_target()):
         return inject_fault("kill", victim, ttl)
 
 

@@ -1,7 +1,7 @@
 """BlinkChamber's Chaos Toolkit probes. Experiments find them in the module `chaosblink.probes`.
 
-A round is one injection of a fault under load. `mark` records an event in its timeline, and `failing` turns our
-errors into Chaos Toolkit's. A store is PostgreSQL, Vault or Redis.
+A round is one injection of a fault under load. `mark` records an event in its timeline, and `errors_fail_activity`
+turns our errors into Chaos Toolkit's. A store is PostgreSQL, Vault or Redis.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from blinkchamber.backups.restore import PORTS as RESTORED_PORTS
 from blinkchamber.backups.restore import Backups, read_restored
 from blinkchamber.cluster import placement
 from blinkchamber.components.monitoring import Receiver
-from chaosblink.activities import failing
+from chaosblink.activities import errors_fail_activity
 from chaosblink.clients.final_reads import stores
 from chaosblink.clients.spec import read_spec
-from chaosblink.history import write_lines
+from chaosblink.history import append_records
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import open_target
 from chaosblink.recording.files import RESTORED, WORKLOAD
@@ -47,7 +47,7 @@ def _until_alert(alert: str, status: str, within: float) -> float:
     def arrived() -> bool:
         return any((each["alert"], each["status"]) == (alert, status) for each in receiver.alerts(since))
 
-    with failing():
+    with errors_fail_activity():
         receiver = Receiver(open_target())
         until(arrived, within, f"{alert} is {status}", every=1.0)
     return round(time.monotonic() - began, 3)
@@ -55,7 +55,7 @@ def _until_alert(alert: str, status: str, within: float) -> float:
 
 def backed_up() -> bool:
     """Back up every store now. The backups must contain what was acknowledged before."""
-    with failing():
+    with errors_fail_activity():
         backups = Backups(open_target())
         backups.wait_for_full_backup()
         for store in RESTORED_PORTS:
@@ -71,7 +71,7 @@ def restored() -> dict[str, float]:
     """
     seconds: dict[str, float] = {}
     folder = os.environ.get(ROUND)  # the round's folder; None in a plain `chaos run`
-    with failing():
+    with errors_fail_activity():
         backups = Backups(open_target())
         with ExitStack() as servers:
             for store in RESTORED_PORTS:
@@ -80,7 +80,7 @@ def restored() -> dict[str, float]:
             if folder:
                 spec = read_spec(Path(folder) / WORKLOAD)
                 reads = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
-                write_lines(Path(folder) / RESTORED, reads)
+                append_records(Path(folder) / RESTORED, reads)
     return seconds
 
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from chaosblink.history import OTHERS, Event
+from chaosblink.history import OTHER_PROGRAMS, Event
 from chaosblink.observer import machine
 from chaosblink.observer.processes import TICK_S, Process, ProcessTable
 from chaosblink.observer.spec import ObserverSpec, Processes
@@ -155,7 +155,9 @@ class OthersSampler:
         if orphaned_s > ORPHANED_S or any(used_s[name] < -TICK_S for name in members):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
-        return [Event(now, "cpu", {"instance": OTHERS, "rss": 0, **machine.share(others_s, now - previous.at_ns)})]
+        return [
+            Event(now, "cpu", {"instance": OTHER_PROGRAMS, "rss": 0, **machine.share(others_s, now - previous.at_ns)})
+        ]
 
     def _is_of_run(self, process: Process, processes: Mapping[int, Process]) -> bool:
         ancestor: Process | None = process

@@ -19,7 +19,7 @@ from blinkchamber.own_chart import cluster, faults
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import installation
 from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, planned
-from chaosblink.cli.options import clear_errors_of, progress
+from chaosblink.cli.options import one_line_errors_for, progress_printer
 from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -152,7 +152,7 @@ def report(name: str, experiments: list[str], folders: list[Path]) -> list[str]:
     help="Further values, such as other images, in the form of owner.yaml (repeatable; the last wins).",
 )
 @click.option("--cluster", "existing", metavar="NAME", help="Use this kind cluster instead of creating one.")
-@clear_errors_of("bitnami", "cleaned up")
+@one_line_errors_for("bitnami", "cleaned up")
 def main(
     choice: str, experiments: tuple[str, ...], charts: Path | None, overrides: tuple[Path, ...], existing: str | None
 ) -> None:
@@ -162,7 +162,7 @@ def main(
     data, 2 when no measurement was possible.
     """
     values, known = chosen_values(choice, overrides), known_findings(choice)
-    lines, say = [], progress()
+    lines, say = [], progress_printer()
     with ExitStack() as stack:
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         source, plans = charts or download(scratch / "source"), {}

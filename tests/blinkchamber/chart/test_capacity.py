@@ -17,7 +17,7 @@ from blinkchamber.cli import deploy
 from blinkchamber.cluster import release
 from blinkchamber.lifecycle import platform_life
 from blinkchamber.local.layout import load_values
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.platforms import PlatformError
 
@@ -210,6 +210,6 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
 
 @pytest.mark.parametrize(("slowness", "kept"), [(2, list(PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
-    samples = [Event(at, MACHINE, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
+    samples = [Event(at, MACHINE_EVENT, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
     monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
     assert parts("local", capacity.scaled_to_speed(Machine(2, 8)).cores, 8) == kept

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.checkers.cache import cache_in_use
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import CACHE_USE
 
@@ -39,7 +39,7 @@ def test_one_node_leaves_the_cache_unused(
 ) -> None:
     using = {second: NODES[:1] if second in unused else NODES for second in range(ends)}
     looks = [Event(second * SECOND, "cache", {"nodes": NODES, "using": nodes}) for second, nodes in using.items()]
-    write_lines(tmp_path / CACHE_USE, looks)
+    append_records(tmp_path / CACHE_USE, looks)
     found = cache_in_use(faulted(tmp_path), 9000)
     assert (found.verdict, found.measured) == (verdict, measured)
     assert says in found.why
@@ -53,6 +53,6 @@ def test_a_round_without_its_recording_proves_nothing(tmp_path: Path) -> None:
 def test_the_time_between_sparse_logins_is_no_pause(tmp_path: Path, missed: int | None, verdict: str) -> None:
     using = {second: NODES if second % 3 == 0 and second != missed else [] for second in range(31)}
     looks = [Event(second * SECOND, "cache", {"nodes": NODES, "using": nodes}) for second, nodes in using.items()]
-    write_lines(tmp_path / CACHE_USE, looks)
+    append_records(tmp_path / CACHE_USE, looks)
     recorded = replace(faulted(tmp_path), settings={"paths": {"login": {"interval_ms": 3000}}})
     assert cache_in_use(recorded, 9000).verdict == verdict

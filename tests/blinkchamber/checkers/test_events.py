@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from blinkchamber.checkers.events import events_arrive, events_delivered, events_in_order, events_once, out_of_order
-from chaosblink.history import EventRead, Operation, write_lines
+from chaosblink.history import EventRead, Operation, append_records
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.recording.round_folder import load
 from tests.support.synthetic_history import T0, a_round
@@ -105,7 +105,7 @@ def test_a_round_without_events_proves_nothing(checker: ModuleType) -> None:
 def test_a_missing_file_is_unknown(checker: ModuleType, tmp_path: Path) -> None:
     (tmp_path / "round.json").write_text('{"component": "eventrelay"}')
     assert "event_reads.jsonl is missing" in checker.check(load(tmp_path), 0).why
-    write_lines(tmp_path / "event_reads.jsonl", reads("a", "a"))
+    append_records(tmp_path / "event_reads.jsonl", reads("a", "a"))
     assert checker.check(load(tmp_path), 0).verdict == "pass"
 
 

@@ -82,9 +82,9 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
 
 STARTS = """
 import os, sys
-from chaosblink.cli.options import clear_errors
+from chaosblink.cli.options import one_line_errors
 from blinkchamber.cli.programs import exit_code_of
-sys.exit(clear_errors(exit_code_of)(sys.argv[1:], dict(os.environ)))
+sys.exit(one_line_errors(exit_code_of)(sys.argv[1:], dict(os.environ)))
 """
 WAITS = "trap 'echo asked; exit 7' {}; echo ready; while :; do sleep 0.05; done"
 

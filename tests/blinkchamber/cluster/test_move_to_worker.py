@@ -69,8 +69,8 @@ def test_the_control_plane_is_known_without_the_driver_of_node_faults(node, on_a
 def test_a_run_moves_before_any_client_starts_and_ends_if_it_cannot(tmp_path, monkeypatch):
     """The real program runs, and finds no platform. A move during a round would look like a second leader."""
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
-    monkeypatch.setattr(rounds, "Streams", lambda *_: pytest.fail("clients started first"))
-    (chosen,) = experiment.chosen(Options(experiments=("node-kill",)), print)
+    monkeypatch.setattr(rounds, "BackgroundClients", lambda *_: pytest.fail("clients started first"))
+    (chosen,) = experiment.choose_installed(Options(experiments=("node-kill",)), print)
     target: Any = SimpleNamespace(name="absent", extras=lambda: PlatformExtras(target))
     with pytest.raises(PlatformError, match="the move to a worker exited unexpectedly with code 1: "):
         rounds.run_rounds(target, tmp_path, chosen, [], False, print)

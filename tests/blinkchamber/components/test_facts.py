@@ -7,7 +7,7 @@ import sys
 
 from blinkchamber.components import ALL
 from chaosblink import components
-from chaosblink.history import BEHIND
+from chaosblink.history import STORE_BEHIND_COMPONENT
 
 LIBRARIES = ("aiohttp", "httpx", "hvac", "kubernetes", "psycopg", "redis", "requests")
 
@@ -30,5 +30,5 @@ def test_the_selectors_know_exactly_the_leading_roles() -> None:
 
 
 def test_components_name_the_same_stores_behind_them_as_earlier_rounds_assume() -> None:
-    assert {name: components.store_for(name) for name in BEHIND} == BEHIND
+    assert {name: components.store_for(name) for name in STORE_BEHIND_COMPONENT} == STORE_BEHIND_COMPONENT
     assert [components.store_for(name) for name in ("vault", "node")] == ["vault", "node"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from blinkchamber.conformance.timing import require_in_time, watched_machine
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.slowness import Slowness
 from chaosblink.waiting import until
@@ -16,7 +16,7 @@ S = 10**9
 def machine(slow_until_s: int) -> Slowness:
     """Return a minute of a machine that is three times as slow at first."""
     paces = (3 if second < slow_until_s else 1 for second in range(60))
-    return Slowness(Event(at * S, MACHINE, {"work_us": pace * REFERENCE_US}) for at, pace in enumerate(paces))
+    return Slowness(Event(at * S, MACHINE_EVENT, {"work_us": pace * REFERENCE_US}) for at, pace in enumerate(paces))
 
 
 def outcome(start_s: int, end_s: int, slowness: Slowness) -> str:

@@ -11,7 +11,7 @@ import pytest
 from chaosblink.clients.prober import Brake
 from chaosblink.clients.spec import PathSpec
 from chaosblink.experiments.options import Options
-from chaosblink.history import LOCUST, Arrival, Event
+from chaosblink.history import LOCUST_PATH, Arrival, Event
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
@@ -23,7 +23,7 @@ from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, load_search, rates, run
 
 SECOND, CART = 10**9, "http-cart/read"
-COSTS = {"login": rates.Cost(200, 20), CART: rates.Cost(200, 5)}
+COSTS = {"login": rates.PathCost(200, 20), CART: rates.PathCost(200, 5)}
 
 
 @pytest.mark.parametrize("text", ["", "0", "-5", "nan", "0%", "101%", "5001", "much"])
@@ -39,7 +39,7 @@ def test_a_search_needs_one_experiment_and_no_load(options: Options) -> None:
 
 
 def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
-    slowest = rates.chosen(COSTS, 3, {"rates": {"pace": rates.QUARTER}}).under(100, 400)
+    slowest = rates.default_rates(COSTS, 3, {"rates": {"pace": rates.QUARTER_PACE}}).under(100, 400)
     [cart] = slowest.applied([PathSpec(CART, 200, 5000)])
     assert (slowest.arriving, cart.interval_ms) == (50, 20)
     assert slowest.stated == "100 requests a second (25 % of the capacity)"
@@ -51,9 +51,9 @@ def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
 
 def test_a_load_that_cannot_be_sent_as_stated_is_refused() -> None:
     for chosen, why in (
-        (rates.chosen({}, 3, {}), "needs logins or an application"),
-        (rates.chosen(COSTS, 3, {"rates": {"users": 5}}), "both set the load"),
-        (rates.chosen(COSTS, 3, {}), "at most 1000"),
+        (rates.default_rates({}, 3, {}), "needs logins or an application"),
+        (rates.default_rates(COSTS, 3, {"rates": {"users": 5}}), "both set the load"),
+        (rates.default_rates(COSTS, 3, {}), "at most 1000"),
     ):
         with pytest.raises(PlatformError, match=why):
             chosen.under(4000)
@@ -61,16 +61,16 @@ def test_a_load_that_cannot_be_sent_as_stated_is_refused() -> None:
 
 @pytest.mark.parametrize(("failed", "expected"), [(0, 210), (50, 200)])
 def test_the_capacity_is_the_best_step_without_failures(failed: int, expected: int) -> None:
-    steps = {2: capacity.Step(90, 0), 8: capacity.Step(200, 0), 32: capacity.Step(210, failed)}
-    assert capacity.highest(lambda at_once: steps[at_once if at_once <= 8 else 32]) == expected
+    steps = {2: capacity.StepResult(90, 0), 8: capacity.StepResult(200, 0), 32: capacity.StepResult(210, failed)}
+    assert capacity.best_throughput(lambda at_once: steps[at_once if at_once <= 8 else 32]) == expected
 
 
 def test_the_capacity_is_close_to_any_limit_on_connections() -> None:
     for limit in range(129):
-        found = capacity.highest(
-            lambda at_once, most=limit: capacity.Step(5 * min(at_once, most), 99 * (at_once > most))
+        found = capacity.best_throughput(
+            lambda at_once, most=limit: capacity.StepResult(5 * min(at_once, most), 99 * (at_once > most))
         )
-        assert 5 * limit / capacity.GROWTH <= found <= 5 * limit
+        assert 5 * limit / capacity.MIN_GROWTH <= found <= 5 * limit
 
 
 def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
@@ -88,7 +88,7 @@ def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
 
 def test_an_outage_ends_when_arriving_people_are_served_although_earlier_ones_still_hang() -> None:
     sent = [{"start": at * SECOND, "end": (at + 10 * (at < 4)) * SECOND, "ok": at >= 4} for at in range(1, 30)]
-    took = [outage_of(gathered({}, (), (), sent, (), arrives)[LOCUST], 0).ms for arrives in (True, False)]
+    took = [outage_of(gathered({}, (), (), sent, (), arrives)[LOCUST_PATH], 0).ms for arrives in (True, False)]
     assert took == [4000, 13000]
 
 

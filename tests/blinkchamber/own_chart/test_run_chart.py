@@ -124,7 +124,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "SetUp", lambda *_, **__: set_up)
     monkeypatch.setattr(faults, "allow", lambda *_, **__: made.step("allow"))
     monkeypatch.setattr(findings, "conformance", made.conformance)
-    monkeypatch.setattr(from_job, "_allowed", lambda *_: ("", []))
+    monkeypatch.setattr(from_job, "_check_rights_and_pods", lambda *_: ("", []))
     monkeypatch.setattr(from_job, "DescribedJob", lambda *_, **__: None)
     monkeypatch.setattr(from_job.jobs, "follow", made.job)
     for module in (installing, run_folder):

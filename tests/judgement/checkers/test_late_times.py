@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
+from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event, FinalRead
 from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.rounds import Round
@@ -43,7 +43,7 @@ def machine(
     """Samples of a machine whose work takes `work` times as long between these seconds after the fault."""
     paces = {quarter / 4: work if slow[0] <= quarter / 4 < slow[1] else usual for quarter in range(-48, 160)}
     return [
-        Event(T0 + int(at * SECOND), MACHINE, {"work_us": pace * REFERENCE_US, "idle": idle})
+        Event(T0 + int(at * SECOND), MACHINE_EVENT, {"work_us": pace * REFERENCE_US, "idle": idle})
         for at, pace in paces.items()
     ]
 
@@ -146,7 +146,7 @@ def test_an_outage_that_is_too_long_even_without_the_slow_stretch_is_broken() ->
 
 
 def test_a_pod_is_slow_sooner_and_counts_stolen_time() -> None:
-    stolen = [replace(event, kind=STOLEN) for event in cpu("", 40)]
+    stolen = [replace(event, kind=STOLEN_CPU_EVENT) for event in cpu("", 40)]
     assert Slowness([*machine(usual=1.3), *stolen]).is_slow(T0, T0 + 5 * SECOND)
     assert not Slowness([*machine(usual=1.1), *stolen]).is_slow(T0, T0 + 5 * SECOND)
 

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaosblink.history import LOCUST, Event, HistoryError, Operation, read_operations, write_lines
+from chaosblink.history import LOCUST_PATH, Event, HistoryError, Operation, append_records, read_operations
 from chaosblink.judgement.checkers import logins
 from chaosblink.judgement.checkers import outage as checker
 from chaosblink.judgement.checkers.outage import Outage, outage_of
@@ -88,7 +88,7 @@ def test_a_damaged_statement_of_the_rules_does_not_choose_older_ones() -> None:
 @pytest.mark.parametrize("damage", [{"outcome": "OK"}, {"outcome": None}, {"end": 0}, {"start": None}])
 def test_an_operation_that_cannot_have_happened_is_refused(damage: dict, tmp_path) -> None:
     sound = around([("ok", 1)])[-1]
-    write_lines(tmp_path / "history.jsonl", [sound, replace(sound, **damage)])
+    append_records(tmp_path / "history.jsonl", [sound, replace(sound, **damage)])
     with pytest.raises(HistoryError, match="line 2"):
         read_operations(tmp_path / "history.jsonl")
 
@@ -125,7 +125,7 @@ def test_an_excused_timeout_is_not_held() -> None:
     assert outage(operations, excused={op.id for op in operations}).ms == 0
 
 
-@pytest.mark.parametrize(("path", "down_ms"), [(LOCUST, 0), ("postgresql/psycopg", 302)])
+@pytest.mark.parametrize(("path", "down_ms"), [(LOCUST_PATH, 0), ("postgresql/psycopg", 302)])
 def test_a_failure_in_flight_is_an_outage_only_if_the_client_has_no_other_request(path: str, down_ms: int) -> None:
     operations = around([("ok", 9)], path, 300)
     operations[149:151] = [replace(operations[149], end=T0 + 200 * MS, outcome="fail")]

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import Arrival, write_lines
+from chaosblink.history import Arrival, append_records
 from chaosblink.judgement.checkers import people, proof
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.verdicts import judge
@@ -84,7 +84,7 @@ def test_the_promise_is_made_only_if_people_arrive(run, recorded):
     assert "people-get-in" not in {each.promise for each in judge(run)}
     folder = run / KILL / "round-01"
     note(folder, locust_rate=1)
-    write_lines(folder / ARRIVALS, [person(recorded, 19, "in"), person(recorded, 20, "crowded")])
+    append_records(folder / ARRIVALS, [person(recorded, 19, "in"), person(recorded, 20, "crowded")])
     why = "round 1: 1 of 2 arriving people never got in while logins were up: 1 found too many others waiting"
     assert (amiss(run)["people-get-in"].verdict, amiss(run)["people-get-in"].why) == ("fail", why)
 
@@ -113,7 +113,7 @@ def test_a_further_copy_is_no_further_round(run):
 @pytest.mark.parametrize("name", ["logins.jsonl", "sessions.jsonl", "timeline.jsonl"])
 def test_a_recording_that_lacks_its_last_line_is_missing_evidence(run, name):
     folder = run / KILL / "round-02"
-    evidence.seal([folder])
+    evidence.redact_and_seal([folder])
     assert not amiss(run)
     lines = (folder / name).read_text().splitlines(keepends=True)
     (folder / name).write_text("".join(lines[:-1]))

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.judgement.checkers import planned_change
 from chaosblink.recording.round_folder import load
 from chaosblink.recording.round_rules import CURRENT
@@ -30,11 +30,11 @@ def compared(tmp_path):
                     json.dumps({"component": "redis", "paths": {PATH: {}}, "machine_watched": True, "rules": rules})
                 )
                 writes = around([("ok" if holds else "fail", outage), ("ok", 5)], PATH)
-                write_lines(folder / "history.jsonl", held(writes, 0, outage) if holds else writes)
+                append_records(folder / "history.jsonl", held(writes, 0, outage) if holds else writes)
                 ticks = [Event(T0, "tick", {"late": late_tick})]
                 ticks += [Event(T0 + 2 * SECOND, "tick", {"late": stall})] if name == PLANNED else []
                 ticks += [Event(T0 + at * SECOND, "machine", {"work_us": work_us}) for at in range(-3, 9)]
-                write_lines(folder / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *ticks])
+                append_records(folder / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *ticks])
         recorded = load(tmp_path / PLANNED / "round-01")
         return planned_change.cheaper_than(recorded, 50, paths=["redis-{set}/persistent"], crash=CRASH)
 
@@ -64,7 +64,7 @@ def test_a_repeat_on_a_slow_machine_does_not_replace_a_timed_attempt(compared, t
     facts = json.loads((repeat / "round.json").read_text())
     (repeat / "round.json").write_text(json.dumps(facts | {"repeats": 1, "retimes": True}))
     slow = [Event(T0 + at * SECOND, "machine", {"work_us": 90_000}) for at in range(-3, 9)]
-    write_lines(repeat / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *slow])
+    append_records(repeat / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *slow])
     assert compared(planned=[]).why.startswith("2.0 s (median), 33")
 
 

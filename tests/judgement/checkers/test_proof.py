@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import Event, FinalRead, HistoryError, read_operations, to_line
+from chaosblink.history import Event, FinalRead, HistoryError, read_operations, to_json_line
 from chaosblink.judgement.checkers import UnknownChecker, checker, proof
 from chaosblink.judgement.checkers.outage import below_configured, configured
 from chaosblink.judgement.checkers.proof import redundancy, residue
@@ -148,14 +148,14 @@ def test_missing_files_are_problems_and_not_errors(tmp_path: Path) -> None:
 def test_a_last_line_cut_short_is_left_out(tmp_path: Path) -> None:
     operations = history([("ok", 0.05)])
     file = tmp_path / "history.jsonl"
-    file.write_text("".join(map(to_line, operations))[:-5])
+    file.write_text("".join(map(to_json_line, operations))[:-5])
     assert read_operations(file) == operations[:-1]
 
 
 @pytest.mark.parametrize("line", ["nonsense", json.dumps({"foreign": 1}), "[]", "3"])
 def test_a_foreign_line_is_named(tmp_path: Path, line: str) -> None:
     file = tmp_path / "history.jsonl"
-    file.write_text(to_line(history([("ok", 0.01)])[0]) + line + "\n")
+    file.write_text(to_json_line(history([("ok", 0.01)])[0]) + line + "\n")
     with pytest.raises(HistoryError, match=r"history\.jsonl, line 2"):
         read_operations(file)
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.readiness import rules_still_hold
 from chaosblink.judgement.checkers.rounds import Round
@@ -56,8 +56,8 @@ def test_a_missing_reading_is_unknown(stored):
 def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch, answers, redundant, verdict):
     left = iter(answers)
     monkeypatch.setattr(readiness, "apply_rules", lambda *_, **__: reading(next(left)).rules)
-    write_lines(tmp_path / TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
-    readiness.record(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
+    append_records(tmp_path / TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
+    readiness.record_after_recovery(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
     assert rules_still_hold.judge(round_folder.load(tmp_path), 0).verdict == verdict
 
 
@@ -146,4 +146,4 @@ def test_the_next_round_reuses_only_a_fresh_and_unchanged_reading(tmp_path, monk
     os.utime(file, (0, 0))
     monkeypatch.setattr(readiness, "time", SimpleNamespace(time=lambda: age_s))
     monkeypatch.setattr(readiness, "apply_rules", lambda *_, **__: reading(OFF).rules)
-    assert readiness.before_fault(None, [], tmp_path / "kill/round-02", print) == reading(used)
+    assert readiness.read_before_fault(None, [], tmp_path / "kill/round-02", print) == reading(used)

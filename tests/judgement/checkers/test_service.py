@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.history import LOCUST, OWN_LOAD, Operation
+from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH, Operation
 from chaosblink.judgement.checkers import outage
 from chaosblink.judgement.checkers.service import normal_service, phases
 from tests.support.recordings.service import PATH, recorded, slowed
@@ -85,7 +85,9 @@ def requests(kind, every_s, fails=lambda _s: False, ms=lambda _s: 5):
         second = number * every_s - 11.9
         start, outcome = T0 + round(second * SECOND), "fail" if fails(second) else "ok"
         end = start + ms(second) * MS
-        found.append(Operation(OWN_LOAD, "read", f"{kind}{number}", start, start, end, outcome, request=kind))
+        found.append(
+            Operation(USER_LOCUSTFILE_PATH, "read", f"{kind}{number}", start, start, end, outcome, request=kind)
+        )
     return found
 
 
@@ -94,7 +96,7 @@ BROWSING = requests("GET /shelf", 0.1)
 
 def test_a_frequent_request_does_not_hide_a_rare_one_that_fails():
     made = recorded(more=BROWSING + requests("POST /pay", 10, fails=lambda second: second > 0))
-    found = outage.check(made, 10_000, paths=[OWN_LOAD])
+    found = outage.check(made, 10_000, paths=[USER_LOCUSTFILE_PATH])
     assert found.verdict == "fail"
     assert found.why.startswith("the locustfile (POST /pay) did not recover")
     assert normal_service(made, 0).verdict == "fail"
@@ -107,20 +109,20 @@ def test_a_frequent_request_does_not_hide_a_rare_one_that_stays_slow():
 
 def test_the_pause_after_a_rare_request_that_failed_once_is_no_outage():
     made = recorded(more=BROWSING + requests("POST /pay", 13, fails=lambda second: 0 < second < 3))
-    found = outage.check(made, 3000, paths=[OWN_LOAD])
+    found = outage.check(made, 3000, paths=[USER_LOCUSTFILE_PATH])
     assert (found.verdict, found.measured) == ("pass", 1105)
     assert normal_service(made, 0).verdict == "pass"
 
 
 def test_users_who_think_for_long_keep_the_promises():
     made = recorded(more=requests("GET /shelf", 6))
-    assert outage.check(made, 3000, paths=[OWN_LOAD]).measured == 0
+    assert outage.check(made, 3000, paths=[USER_LOCUSTFILE_PATH]).measured == 0
     assert normal_service(made, 0).verdict == "pass"
 
 
 def test_a_request_that_fails_now_and_then_is_unavailable_all_that_time():
     flaky = requests("GET /shelf", 0.5, fails=lambda second: 0 < second < 15 and int(second * 2) % 4 == 0)
-    assert outage.check(recorded(more=flaky), 10_000, paths=[OWN_LOAD]).verdict == "fail"
+    assert outage.check(recorded(more=flaky), 10_000, paths=[USER_LOCUSTFILE_PATH]).verdict == "fail"
 
 
 def test_the_phases_end_with_the_fault_and_with_full_redundancy():
@@ -128,5 +130,5 @@ def test_the_phases_end_with_the_fault_and_with_full_redundancy():
     assert (before.per_second, before.bad, before.median_ms) == (10, 0, 2)
     assert (during.operations, during.bad, during.per_second) == (60, 30, 5)
     assert (after.operations, after.p99_ms) == (240, 2)
-    assert phases(recorded(), LOCUST)["after"].bad == 0
+    assert phases(recorded(), LOCUST_PATH)["after"].bad == 0
     assert phases(recorded(), "absent") is None

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import STILL_AWAY, Event
+from chaosblink.history import STILL_AWAY_EVENT, Event
 from chaosblink.judgement.checkers.single_points import served_without
 from chaosblink.report.overview.single_points import single_points
 from tests.support.synthetic_history import T0, a_round, history
@@ -22,7 +22,7 @@ def recorded(during, before=(("ok", 12),), away=AWAY, **settings):
     """Return a round whose fault lasts for a minute, and whose client is served again afterwards."""
     undone = T0 + HELD_S * SECOND
     events = [Event(undone + SECOND, "fault", {"event": name}) for name in ("reverted", "healed")]
-    events += [Event(undone, STILL_AWAY, away)] if away else []
+    events += [Event(undone, STILL_AWAY_EVENT, away)] if away else []
     operations = history([*before, *during, ("ok", 15)], PATH, 100, T0 - 12 * SECOND)
     facts = {"victims": ["etcd"], "held_until": undone, "residue": [], "paths": {PATH: {"interval_ms": 100}}}
     made = a_round(operations, events, **facts | settings)

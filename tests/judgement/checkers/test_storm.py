@@ -120,7 +120,7 @@ def test_only_plain_writes_close_to_a_fault_in_their_store_may_be_lost(recorded,
 )
 def test_a_platform_file_s_redis_may_lose_writes_only_with_may_lose(may_lose, second, verdict):
     description = Description({"redis": may_lose})
-    chosen = for_platform.experiments(description, [])["storm"]
-    promised = for_platform.promised([chosen], description, {"redis": 1})
+    chosen = for_platform.experiments_from_methods(description, [])["storm"]
+    promised = for_platform.promises_for([chosen], description, {"redis": 1})
     [promise] = [each for each in promised if checker(each.checker).is_about_loss]
     assert checker(promise.checker).check(losing(second), promise.bound, **promise.arguments).verdict == verdict

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import Operation, Outcome, Transfer, read_transfers, write_lines
+from chaosblink.history import Operation, Outcome, Transfer, append_records, read_transfers
 from chaosblink.judgement.checkers import transfers as checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.transfers import not_one_by_one
@@ -231,7 +231,7 @@ def test_a_run_folder_is_judged_by_its_transfers_unless_its_release_did_not_reco
     assert verdicts() == ["pass", "pass"]
     *others, before, last = read_transfers(file)
     file.unlink()
-    write_lines(file, [*others, before, replace(last, found=before.found)])
+    append_records(file, [*others, before, replace(last, found=before.found)])
     assert verdicts() == ["fail", "fail"]
     file.unlink()
     assert verdicts() == ["unknown", "unknown"]

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import outage
@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers.proof import redundancy
 from chaosblink.judgement.checkers.unaided import recovers_unaided
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.files import HOLD
-from chaosblink.runs import hold, watch
+from chaosblink.runs import fault_hold, service_monitor
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -72,15 +72,15 @@ def test_the_time_to_redundancy_says_that_it_counts_from_the_end_of_the_fault():
 )
 def test_a_hold_ends(tmp_path, monkeypatch, outcome, server, ends_at_s, unserved):
     now = T0
-    monkeypatch.setattr(hold.time, "monotonic_ns", lambda: now)
-    write_lines(tmp_path / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten", "victims": ["db-0"]})])
-    clients = watch.Watch([], tmp_path / "stock", tmp_path / "load")
+    monkeypatch.setattr(fault_hold.time, "monotonic_ns", lambda: now)
+    append_records(tmp_path / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten", "victims": ["db-0"]})])
+    clients = service_monitor.ServiceMonitor([], tmp_path / "stock", tmp_path / "load")
     clients.expect({PATH: {"interval_ms": 100}}, tmp_path / "history.jsonl")
-    fault = hold.Hold(tmp_path, clients, bound_s=6, slowest_ms=100)
+    fault = fault_hold.FaultHold(tmp_path, clients, bound_s=6, slowest_ms=100)
     assert (fault.tend(), fault.ended) == ([], 0)
     awaited(tmp_path / HOLD).touch()
     while not fault.ended:
-        write_lines(tmp_path / "history.jsonl", history([(outcome, 1)], PATH, 100, now, server))
+        append_records(tmp_path / "history.jsonl", history([(outcome, 1)], PATH, 100, now, server))
         now += SECOND
         fault.tend()
     answer = json.loads((tmp_path / HOLD).read_text())
@@ -94,4 +94,4 @@ def test_service_is_not_overdue_by_a_bystanders_bound_if_its_own_counts_from_the
         return Promise(checker, "any", "redis", ["thaw"], checker, bound, "ms", "any", "any", arguments)
 
     promises.store(tmp_path, [promise("applications", 3000), promise("after_heal", 15_000, paths=[PATH])])
-    assert hold.longest_bound_s(tmp_path, "thaw", "local") == 15
+    assert fault_hold.longest_bound_s(tmp_path, "thaw", "local") == 15

@@ -8,7 +8,7 @@ from itertools import product
 
 import pytest
 
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.judgement import promises, reruns
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
@@ -45,7 +45,7 @@ def recorded(folder, machine, seed, outage_ms, lost):
     one.reads = [replace(read, ids=[each for each in read.ids if each not in gone]) for read in one.reads]
     sample = {"work_us": slowness * REFERENCE_US, "waited_us": 0, "idle": idle}
     moments = range(one.operations[0].start, one.operations[-1].end, SECOND // 2)
-    one.events += [Event(at, MACHINE, sample) for at in moments]
+    one.events += [Event(at, MACHINE_EVENT, sample) for at in moments]
     one.round["machine_watched"] = True
     synthetic_run.write(folder, one)
     synthetic_run._write_run(folder, seed, 1)

@@ -99,7 +99,7 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
 
     asyncio.run(write())
     assert (attempt.server, redis_ha[0].dbsize(), len(told.of("redis"))) == ("cache-0", 2, 1)
-    assert (scratch.remove(target, [told]), redis_ha[0].dbsize()) == ([], 0)
+    assert (scratch.remove_data(target, [told]), redis_ha[0].dbsize()) == ([], 0)
 
 
 @pytest.mark.parametrize(
@@ -166,19 +166,21 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
         target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
         told = workload.clients(target, "run", tmp_path, [])
         write = applications.clients_of(told)["vault/hvac"](told)
-        assert (write(), write(), scratch.remove(target, [told]))[2] == []
+        assert (write(), write(), scratch.remove_data(target, [told]))[2] == []
         assert bao.request("LIST", "/kv/metadata/").status_code == 404
         assert check(2, vault=entry).endswith("and check mount\n")
 
 
 def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, monkeypatch):
     runs = []
-    monkeypatch.setattr(from_file, "on", lambda target, chosen, *_, **__: runs.append((chosen, target)) or 0)
+    monkeypatch.setattr(
+        from_file, "run_experiments", lambda target, chosen, *_, **__: runs.append((chosen, target)) or 0
+    )
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
     check(0, "run --rounds 1", postgresql=orders)
     [([chosen], target)] = runs
-    assert (chosen.name, refusals.on(chosen, target)) == ("postgresql-primary-kill", "")
+    assert (chosen.name, refusals.why_refused(chosen, target)) == ("postgresql-primary-kill", "")
     assert target.facts()["settings"]["postgresql"]["replication"] == "asynchronous"
     assert target.facts()["versions"]["postgresql"]
 
@@ -197,5 +199,5 @@ def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, or
     ) as stock:
         until(lambda: all(map(stock.succeeded, applications.clients_of(told))), 90, "the stock clients work")
     acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
-    assert scratch.remove(target, [told]) == []
+    assert scratch.remove_data(target, [told]) == []
     assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

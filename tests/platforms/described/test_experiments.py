@@ -60,7 +60,7 @@ def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, var
     text = f"{SHOP}\nexperiments: {{{name}: {{configuration: {{clients: {in_file}}}}}}}"
     found = promised(tmp_path, text, name, variables=variables)
     assert found["postgresql-writes-within-after-primary-isolate"].sentence.endswith(whom)
-    [chosen] = file_choice.experiments(
+    [chosen] = file_choice.choose_experiments(
         platform_file.read(tmp_path / "shop.yaml"), Options((name,), variables=variables)
     )
     assert chosen.title == chosen.content["title"] == f"The PostgreSQL primary is cut off from {whom}"
@@ -68,8 +68,8 @@ def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, var
 
 def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_path):
     parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{postgresql-primary-kill: {{may_lose: 2s}}}}"))
-    [kill] = file_choice.experiments(parts, Options())
-    found = for_platform.promised([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
+    [kill] = file_choice.choose_experiments(parts, Options())
+    found = for_platform.promises_for([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
     assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
 
 
@@ -84,11 +84,11 @@ def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_p
 def test_a_slip_in_an_experiments_name_loses_no_limit(tmp_path, name, why):
     parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{{name}: {{back_within: 2s}}}}"))
     with pytest.raises(PlatformError, match=why) if why else nullcontext():
-        assert file_choice.experiments(parts, Options())
+        assert file_choice.choose_experiments(parts, Options())
 
 
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
-    [kill] = file_choice.experiments(platform_file.read(written(tmp_path, SHOP)), Options())
+    [kill] = file_choice.choose_experiments(platform_file.read(written(tmp_path, SHOP)), Options())
     steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in kill.content["method"]}
     assert list(steps) == ["kill", "fails_over", "clients_are_served", "revert", "becomes_redundant"]
     assert (steps["kill"]["stays_down"], steps["fails_over"]["within"]) == (True, 7)
@@ -101,7 +101,7 @@ def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
     name = "postgresql-primary-restart-isolated"
     found = promised(tmp_path, SHOP, name)
     assert found.keys() > {"one-leader-acknowledges", "nothing-acknowledged-is-lost", "one-failover-while-held"}
-    [chosen] = file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
+    [chosen] = file_choice.choose_experiments(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
     steps = {step["provider"]["func"]: step["provider"].get("arguments") for step in chosen.content["method"]}
     assert list(steps) == ["isolate", "fails_over", "runs_again", "clients_are_served", "revert", "becomes_redundant"]
     assert (steps["isolate"]["restart"], steps["isolate"]["clients"]) == (True, False)
@@ -109,7 +109,7 @@ def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
 
 def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and_its_outage(tmp_path):
     found = promised(tmp_path, blocks("yaml"), everything=True)
-    for each in file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
+    for each in file_choice.choose_experiments(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
         ensure_experiment_is_valid(each.content)
         checkers = {one.checker for one in found.values() if each.name in one.experiments}
         assert checkers >= {"proof", "residue", "recording", "sessions"}, each.name
@@ -144,7 +144,7 @@ def test_a_path_of_the_users_own_has_its_own_bound(tmp_path):
 
 
 def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
-    rows = dict(line.split(maxsplit=1) for line in from_file.table(written(tmp_path, SHOP)).splitlines())
+    rows = dict(line.split(maxsplit=1) for line in from_file.experiments_table(written(tmp_path, SHOP)).splitlines())
     assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
     assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
     assert not [name for name in rows if name.startswith(("vault-", "redis-"))]
@@ -160,7 +160,7 @@ def test_a_fault_without_its_right_says_so():
 
 
 def test_a_storm_through_one_store_has_one_fault_at_a_time():
-    waves = storm_plan.draw(1, 120, {}, storm_plan.victims_among(["postgresql", "pooler", "identity"]))
+    waves = storm_plan.draw_waves(1, 120, {}, storm_plan.victims_among(["postgresql", "pooler", "identity"]))
     assert [[drawn.victim.partition("/")[0] for drawn in wave.faults] for wave in waves] == [["postgresql"]] * 4
 
 
@@ -196,7 +196,7 @@ def test_the_example_has_under_150_lines():
 def test_a_promise_about_lost_writes_says_whose_writes_cannot_be_looked_for():
     content = {"postgresql": {}, "paths": {"order": {"method": "POST"}, "home": {}}, "locustfile": "users.py"}
     description = Description(content)
-    kill = for_platform.experiments(description, ["postgresql"])["postgresql-primary-kill"]
-    [lost] = [each for each in for_platform.promised([kill], description, {}) if each.checker == "durability"]
+    kill = for_platform.experiments_from_methods(description, ["postgresql"])["postgresql-primary-kill"]
+    [lost] = [each for each in for_platform.promises_for([kill], description, {}) if each.checker == "durability"]
     assert lost.sentence.endswith("this covers the suite's own writers, but not the path order, the locustfile")
     assert lost.case_name.startswith("No acknowledged write is lost, no refused one appears")

@@ -227,7 +227,7 @@ def test_the_server_says_what_a_hanging_write_waits_for(check, own, postgresql, 
             while not link.pgconn.is_busy():  # the setting reaches commits a moment later
                 if not link.pgconn.get_result():
                     link.pgconn.send_query(b"INSERT INTO chaos_ops DEFAULT VALUES")
-            return "synchronous_standby_names is nobody" in str(evidence.states(target)["obstacles"])
+            return "synchronous_standby_names is nobody" in str(evidence.ask_server_states(target)["obstacles"])
 
         with setting(sql, LEADER, "synchronous_standby_names", "nobody"):
             assert until(hangs, 60, "a write waits for the standby", every=0.5)

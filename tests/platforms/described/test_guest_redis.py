@@ -16,7 +16,7 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.products.redis.writer import RedisPath, key
-from chaosblink.runs import evidence, from_file, ledger, scratch
+from chaosblink.runs import evidence, from_file, scratch, scratch_ledger
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -80,7 +80,7 @@ def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve):
 def test_a_run_keeps_the_warnings_of_its_check(check, serve, shop, monkeypatch):
     _, entries = serve("maxmemory 100mb\nmaxmemory-policy allkeys-lru")
     runs, warning = [], "redis: maxmemory-policy is allkeys-lru"
-    monkeypatch.setattr(from_file, "on", lambda target, *_, **__: runs.append(target) or 0)
+    monkeypatch.setattr(from_file, "run_experiments", lambda target, *_, **__: runs.append(target) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert f"warning: {warning}" in check(0, "run", **entries)
     assert runs[0].checked["warnings"][0].startswith(warning)
@@ -101,7 +101,7 @@ def test_dead_sentinels_that_leave_no_majority_are_a_warning(check, serve, shop,
     assert 'SENTINEL CKQUORUM mymaster answers "NOQUORUM' in said
     assert "no failover is possible" in said
     assert "SENTINEL RESET" in said
-    assert "NOQUORUM" in evidence.states(target_of(shop, tmp_path))["obstacles"][0]
+    assert "NOQUORUM" in evidence.ask_server_states(target_of(shop, tmp_path))["obstacles"][0]
 
 
 def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_path):
@@ -164,26 +164,26 @@ def test_the_data_of_a_killed_run_is_removed_and_no_other(check, serve, shop, tm
     check(0, **entries)
     target = target_of(shop, tmp_path)
     told = workload.clients(target, "killed", tmp_path, PATHS)
-    ledger.add(target, told)
+    scratch_ledger.add_notes(target, told)
     target.settings = target.settings | {"redis": target.settings["redis"] | {"namespace": "other"}}
-    ledger.add(target, replace(told, run="elsewhere"))
+    scratch_ledger.add_notes(target, replace(told, run="elsewhere"))
     for run in ("killed", "elsewhere", "of-the-user"):
         master.rpush(key(run, PATHS[0].path), "1")
     said = check(0, command, **entries)
     assert "the keys chaos:killed:* in redis" in said
     assert "may have left the keys chaos:elsewhere:* in redis (namespace other" in said
     assert sorted(name.split(":")[1] for name in master.scan_iter()) == ["elsewhere", "of-the-user"]
-    assert [note.run for note in ledger.read(target.state)] == ["elsewhere"]
+    assert [note.run for note in scratch_ledger.read_notes(target.state)] == ["elsewhere"]
 
 
 def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, tmp_path, monkeypatch):
-    monkeypatch.setattr(scratch, "PATIENCE_S", 0)
+    monkeypatch.setattr(scratch, "USUAL_CLEAN_WITHIN_S", 0)
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
     streams = SimpleNamespace(spec=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
-    with scratch.removed(target, streams, lambda _: None):
-        ledger.add(target, streams.spec)
+    with scratch.cleaning_up_afterwards(target, streams, lambda _: None):
+        scratch_ledger.add_notes(target, streams.spec)
         master.rpush(key("run", PATHS[0].path), "1")
         master.execute_command("ACL SETUSER default -del")
     [left] = json.loads((tmp_path / scratch.LEFT_BEHIND).read_text())

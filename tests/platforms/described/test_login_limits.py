@@ -160,9 +160,9 @@ def test_a_session_that_cannot_be_ended_is_named_but_is_no_residue_of_the_fault(
     (folder := tmp_path / "experiment/round-01").mkdir(parents=True)
     (folder / "round.json").write_text("{}")
     told = SimpleNamespace(folder=str(folder))
-    monkeypatch.setattr(scratch, "remove", lambda *_: [])
+    monkeypatch.setattr(scratch, "remove_data", lambda *_: [])
     monkeypatch.setattr(scratch, "logins_of", lambda _: SimpleNamespace(end_remaining=lambda: ["1 session"]))
-    with scratch.removed(None, SimpleNamespace(spec=told), lambda _: None) as written:
+    with scratch.cleaning_up_afterwards(None, SimpleNamespace(spec=told), lambda _: None) as written:
         written.append(told)
     assert "1 session" in (tmp_path / scratch.LEFT_BEHIND).read_text()
     assert (folder / "round.json").read_text() == "{}"

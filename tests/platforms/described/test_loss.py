@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
 from chaosblink.publish.outputs import print_table, publish
@@ -71,7 +71,7 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
     times = [recorded.hit_at + ms * MS for ms in (-3, -2, -1)]
     lost = Operation("postgresql/fresh", "insert", "gone", *times, "ok")
     refused = replace(lost, id="refused", end=recorded.hit_at + MS, outcome="fail", said="<b>no")
-    write_lines(recorded.folder / "history.jsonl", [lost, refused])
+    append_records(recorded.folder / "history.jsonl", [lost, refused])
     page = publish(run).read_text()
     print_table(run)
     assert json.loads((run / "summary.json").read_text())["faults"][0]["broken"][0]["lost_data"]

@@ -15,7 +15,7 @@ from chaosblink.clients import https
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import http_path, read_back
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.history import Operation, write_lines
+from chaosblink.history import Operation, append_records
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.rounds import Round
@@ -70,13 +70,13 @@ class Shop:
             self.writes.append(Operation(self.path.path, "write", attempt.id, at, at, at + 1, "ok"))
 
     def finding(self):
-        write_lines(self.folder / "history.jsonl", self.writes)
+        append_records(self.folder / "history.jsonl", self.writes)
         reads = read_back.final_reads(replace(self.spec, final_read_deadline_s=1), self.path)
         recorded = Round("kill", 1, self.folder, {"paths": {self.path.path: {}}}, self.writes, final_reads=reads)
         return durability.check(recorded, 0, stores="http-a", copies={})
 
     def problem(self):
-        return asyncio.run(preflight._path(self.spec, self.path, PlaceAdvice()))
+        return asyncio.run(preflight._user_request_problem(self.spec, self.path, PlaceAdvice()))
 
 
 @pytest.fixture

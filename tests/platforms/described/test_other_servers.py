@@ -52,11 +52,13 @@ def opened(shop, monkeypatch):
 
 
 def chosen(target, *names, **options):
-    return single_points.for_servers(file_choice.experiments(target.parts, Options(names, **options)), target)
+    return single_points.resolve_placeholders(
+        file_choice.choose_experiments(target.parts, Options(names, **options)), target
+    )
 
 
 def promised(target, name):
-    found = for_platform.promised(chosen(target, name), Description(target.parts.content), {"redis": 3})
+    found = for_platform.promises_for(chosen(target, name), Description(target.parts.content), {"redis": 3})
     return {each.id.partition("-after-")[0]: each for each in found}
 
 
@@ -133,7 +135,7 @@ def test_the_container_is_never_guessed(opened, shop):
 def test_the_file_reaches_the_runs_pod_unchanged(opened, shop):
     parts = opened(accepted_single_points=["proxy"]).parts
     assert job._plugin_files(parts).keys() == {"brought-0.dist-info/entry_points.txt", "brought-0.dist-info/METADATA"}
-    shop.file.write_text(json.dumps(file_choice.usable(parts).content))
+    shop.file.write_text(json.dumps(file_choice.usable_entries(parts).content))
     assert platform_file.read(shop.file) == parts
 
 
@@ -216,7 +218,7 @@ def test_describe_proposes_the_other_workloads_as_comments(shop):
 
 
 def test_servers_are_counted_in_the_order_of_their_turns(opened):
-    every = single_points.numbered(chosen(opened(), "each-server-kill")[::-1])
+    every = single_points.with_turn_labels(chosen(opened(), "each-server-kill")[::-1])
     assert [each.turn for each in every] == [f"server {n} of 4" for n in range(1, 5)]
 
 

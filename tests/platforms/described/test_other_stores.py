@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs.preflight import remedy
+from chaosblink.runs.preflight import remedy_for
 from chaosblink.system.text_files import FileError
 from tests.support.advice import advice_on
 from tests.support.described.shop import box
@@ -76,7 +76,7 @@ def test_a_wrong_value_or_another_products_key_is_refused(tmp_path, keys, said):
 
 
 def test_its_advice_reaches_the_check_and_the_report():
-    assert remedy(fake_target(), "ledger", "one is silent (bad key)") == "correct api_key in the platform file"
+    assert remedy_for(fake_target(), "ledger", "one is silent (bad key)") == "correct api_key in the platform file"
     row = {"experiment": "ledger-leader-kill", "promise": "a", "verdict": "fail", "why": "2 lost", "measured": {}}
     assert advice_on({"ledger": {"copies": "1"}}, row) == ["copies is 1."]
 

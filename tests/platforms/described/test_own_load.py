@@ -42,11 +42,11 @@ def shop():
 def tried(folder, shop, text):
     """Return what `check` prints, in a folder with only the files that travel to the pod."""
     (folder / "load.py").write_text(f"from locust import *\nHOST = {shop.url!r}\n{text}")
-    for name, content in locustfiles.files(folder / "load.py").items():
+    for name, content in locustfiles.with_dependencies(folder / "load.py").items():
         (folder / "pod" / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / "pod" / name).write_bytes(content)
     notes = []
-    return locustfiles.problems(folder / "pod" / locustfiles.LOCUSTFILE, 5, notes.append), "\n".join(notes)
+    return locustfiles.trial_problems(folder / "pod" / locustfiles.LOCUSTFILE, 5, notes.append), "\n".join(notes)
 
 
 def test_nothing_in_a_locustfile_gets_more_than_two_users(tmp_path, shop):
@@ -102,7 +102,7 @@ def test_a_syntax_error_is_found_without_a_cluster(tmp_path):
     (tmp_path / "load.py").write_text("import helper")
     (tmp_path / "helper.py").write_text("\ndef (")
     with pytest.raises(FileError, match=r"helper\.py, line 2: invalid syntax"):
-        locustfiles.files(tmp_path / "load.py")
+        locustfiles.with_dependencies(tmp_path / "load.py")
 
 
 @pytest.mark.parametrize(
@@ -116,6 +116,6 @@ def test_a_syntax_error_is_found_without_a_cluster(tmp_path):
 )
 def test_a_path_is_tried_once_and_its_server_is_quoted(shop, path, more, said):
     spec = SimpleNamespace(services={"http-cart": Service(settings={"url": shop.url + path, **more})})
-    line = asyncio.run(preflight._path(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice()))
+    line = asyncio.run(preflight._user_request_problem(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice()))
     assert said in line if said else not line
     assert len(shop.seen) == 1

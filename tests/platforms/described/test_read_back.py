@@ -13,7 +13,7 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.http_path import HttpPath
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.history import Operation, write_lines
+from chaosblink.history import Operation, append_records
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
@@ -59,7 +59,7 @@ def judged(folder, shop, then, patience_s=60):
     for attempt in attempts:
         asyncio.run(client.operate(attempt))
     writes = [Operation(path.path, client.op, each.id, at, at, at + 1, "ok") for at, each in enumerate(attempts)]
-    write_lines(folder / "history.jsonl", writes)
+    append_records(folder / "history.jsonl", writes)
     then(attempts[1].id)
     reads = read_all(replace(spec, final_read_deadline_s=patience_s))
     recorded = Round("kill", 1, folder, {"paths": {path.path: {}}}, writes, final_reads=reads)
@@ -120,7 +120,7 @@ def test_a_write_without_its_answer_may_be_stored_unless_it_never_connected(tmp_
 
 def test_check_tries_the_read_back_and_shows_no_secret(tmp_path, shop):
     def problem(text, token=TOKEN):
-        return asyncio.run(preflight._path(*client_of(tmp_path, text, token), PlaceAdvice()))
+        return asyncio.run(preflight._user_request_problem(*client_of(tmp_path, text, token), PlaceAdvice()))
 
     assert not problem(shop.file)
     assert problem(shop.file.replace("/{id}", "/{id}/typo")).startswith("read_back: it does not find a write")

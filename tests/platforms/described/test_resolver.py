@@ -49,7 +49,7 @@ def jobs(monkeypatch, tmp_path):
     made = []
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(from_job, "connect", lambda _: None)
-    monkeypatch.setattr(from_job, "_allowed", lambda *_: ("--context shop", []))
+    monkeypatch.setattr(from_job, "_check_rights_and_pods", lambda *_: ("--context shop", []))
     monkeypatch.setattr(from_job, "DescribedJob", lambda _api, _parts, words, *_, files: made.append((words, files)))
     monkeypatch.setattr(from_job.jobs, "follow", lambda *_: (0, []))
     return made
@@ -89,10 +89,10 @@ def test_a_job_gets_values_as_arguments_and_secrets_only_in_files(file, jobs, tm
     assert "hush" not in str(words) + done.output
     (in_pod := tmp_path / "pod.env").write_bytes(files["var-files/0/my.env"])
     monkeypatch.setattr(variables, "CALLERS", {})
-    variables.of_file(in_pod, {})
+    variables.read_var_file(in_pod, {})
     assert variables.CALLERS == {"TOKEN": "hush'\\\\ ${x}"}
     chosen = resolver.choose(Options((KILL,)), platform_file.read(file)).experiments
-    assert plan.make(chosen, Options(var_files=(words[-1],)))[0].command.endswith("--var-file my.env")
+    assert plan.plan_rounds(chosen, Options(var_files=(words[-1],)))[0].command.endswith("--var-file my.env")
 
 
 def listed(file, name):
@@ -115,7 +115,7 @@ def test_the_reason_stays_the_same_beside_an_experiment_that_runs(tmp_path):
     )
     target = UnopenedCluster(platform_file.read(written(tmp_path, SHOP)))
     target.promised = []
-    resolved = resolver.on(target, resolver.choose(options, parts).experiments, options)
+    resolved = resolver.resolve_on_platform(target, resolver.choose(options, parts).experiments, options)
     assert resolved.refusals == {"redis-master-kill": "the platform file describes no sentinel"}
 
 
@@ -141,7 +141,7 @@ def test_a_stage_is_hit_slowly_on_hosts_also_in_runs_of_earlier_releases(file, t
     parts = platform_file.read(file)
     chosen = resolver.choose(Options((STAGED,)), parts).experiments
     [hit] = [
-        each for each in for_platform.promised(chosen, Description(parts.content), {}) if each.id == "stage-is-hit"
+        each for each in for_platform.promises_for(chosen, Description(parts.content), {}) if each.id == "stage-is-hit"
     ]
     assert [hit.on(target).bound for target in ("local", "kubernetes/a", "machines/a")] == [50, 3000, 3000]
     promises.store(tmp_path, [hit])

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from chaosblink.components.entry import CA
-from chaosblink.instances import Instance, Service, joined, name_at
+from chaosblink.instances import Instance, Service, join_hosts, server_name_at
 from chaosblink.platforms.file import platform_file
 from chaosblink.system.text_files import FileError
 from tests.support.user_commands import in_use, written
@@ -20,7 +20,7 @@ def part(folder, kind, entry):
 @pytest.mark.parametrize("service", [["db1:5432", "[::1]:5433"], "db1:5432, [::1]:5433"])
 def test_a_service_may_be_a_list_of_hosts(tmp_path, service):
     listed = part(tmp_path, "postgresql", TWO | {"service": service}).entrances
-    assert listed == Service(*joined(listed)).entrances == [("db1", 5432), ("::1", 5433)]
+    assert listed == Service(*join_hosts(listed)).entrances == [("db1", 5432), ("::1", 5433)]
 
 
 def test_each_server_may_have_its_own_port(tmp_path):
@@ -30,7 +30,7 @@ def test_each_server_may_have_its_own_port(tmp_path):
 
 def test_servers_at_one_address_are_told_apart_by_their_published_or_own_ports():
     both = [Instance(name, "redis", 0, "127.0.0.1", 7000 + n, "", own_port=6379 + n) for n, name in enumerate("ab")]
-    assert [name_at(both, "127.0.0.1", port) for port in (7001, 6380, 6379, 0)] == ["b", "b", "a", "127.0.0.1"]
+    assert [server_name_at(both, "127.0.0.1", port) for port in (7001, 6380, 6379, 0)] == ["b", "b", "a", "127.0.0.1"]
 
 
 @pytest.mark.parametrize(

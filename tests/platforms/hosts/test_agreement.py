@@ -66,9 +66,9 @@ def test_a_store_whose_package_is_missing_gets_the_next_step(tmp_path):
 
 def test_the_list_has_one_line_for_all_that_cannot_run(tmp_path):
     file = written(tmp_path, {"redis": {"endpoint": "127.0.0.1:1"}})
-    first, last = from_file.table(file, everything=False).splitlines()
+    first, last = from_file.experiments_table(file, everything=False).splitlines()
     assert first.startswith("redis-failover ")
-    _, *refused, absent = from_file.table(file).splitlines()
+    _, *refused, absent = from_file.experiments_table(file).splitlines()
     assert last == f"{len(refused) + int(absent.split()[0])} more cannot be run with this file; add --all to see why"
 
 

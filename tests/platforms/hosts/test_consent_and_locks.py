@@ -35,7 +35,7 @@ def program(folder, name="server"):
 def check(tmp_path, monkeypatch):
     """Return a function that checks a file with these keys, and returns whether anything was tried."""
     port, tried = free_port(), []
-    monkeypatch.setattr(preflight, "tried", lambda *_: tried.append(1))
+    monkeypatch.setattr(preflight, "check_platform", lambda *_: tried.append(1))
     monkeypatch.setattr(from_file, "apply_rules", lambda _: [])
 
     def checked(yes=False, **keys):

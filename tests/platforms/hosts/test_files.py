@@ -10,7 +10,7 @@ import time
 import pytest
 import yaml
 
-from chaosblink.instances import Instance, PlatformError, name_at, reached_at
+from chaosblink.instances import Instance, PlatformError, reachable_address, server_name_at
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts import consent, engine, undo_needs
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned
@@ -212,9 +212,13 @@ def docker_says(folder, caller, text):
 
 def test_a_peers_address_leads_to_the_published_port():
     servers = [Instance(f"r{n}", "redis", 0, "127.0.0.1", 7000 + n, "", f"10.0.0.{n},db{n}", 6379) for n in (1, 2)]
-    assert reached_at(servers, "10.0.0.2", 6379) == reached_at(servers, "db2.net", 6379) == ("127.0.0.1", 7002)
-    assert name_at(servers, "127.0.0.1", 7002) == name_at(servers, "10.0.0.2") == "r2"
-    assert name_at(servers, "127.0.0.1") == "127.0.0.1", "without a port it could be either"
+    assert (
+        reachable_address(servers, "10.0.0.2", 6379)
+        == reachable_address(servers, "db2.net", 6379)
+        == ("127.0.0.1", 7002)
+    )
+    assert server_name_at(servers, "127.0.0.1", 7002) == server_name_at(servers, "10.0.0.2") == "r2"
+    assert server_name_at(servers, "127.0.0.1") == "127.0.0.1", "without a port it could be either"
 
 
 def test_without_a_kubeconfig_the_other_places_are_named(tmp_path, caller):

@@ -88,9 +88,9 @@ def test_the_secret_within_a_header_is_known(tmp_path):
 
 def test_a_server_that_is_down_is_told_from_one_that_does_not_answer(tmp_path):
     with in_use(entry(tmp_path)) as target:
-        assert evidence.states(target)["servers"] == {"a": "down"}
+        assert evidence.ask_server_states(target)["servers"] == {"a": "down"}
         (tmp_path / "pid").write_text(str(os.getpid()))
-        assert evidence.states(target)["servers"] == {"a": "no answer"}
+        assert evidence.ask_server_states(target)["servers"] == {"a": "no answer"}
 
 
 @pytest.mark.parametrize(

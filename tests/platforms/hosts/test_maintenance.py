@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.maintenance import sight
+from chaosblink.maintenance import unseen_stores
 from tests.support.hosts.users_session import session
 from tests.support.servers import moving_servers
 from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
@@ -102,13 +102,13 @@ def test_a_password_that_we_are_not_told_makes_the_run_unknown(file):
 @pytest.mark.skipif(not BAO, reason="needs OpenBao")
 def test_a_replaced_server_is_named_with_its_successor_but_a_dead_one_stays_in_sight(tmp_path):
     with Vaults(tmp_path).running() as vaults, in_use(written(tmp_path, vaults.content(("v1", "v2")))) as target:
-        assert "does not list: v3" in next(sight.newcomers(target, ()))
+        assert "does not list: v3" in next(unseen_stores.unlisted_member_warnings(target, ()))
         os.kill(int((tmp_path / "v2.pid").read_text()), signal.SIGKILL)
-        assert not sight.look(target)
+        assert not unseen_stores.find_unseen_stores(target)
         vaults.ask("v1", "sys/storage/raft/remove-peer", server_id="v2").raise_for_status()
-        unseen = sight.look(target)
+        unseen = unseen_stores.find_unseen_stores(target)
         assert "has replaced v2 with v3" in unseen["vault"]["why"]
-        assert [each.name for each in sight.to_read(target.instances(), unseen)] == ["v1"]
+        assert [each.name for each in unseen_stores.servers_to_read(target.instances(), unseen)] == ["v1"]
 
 
 @pytest.mark.skipif(not BAO, reason="needs OpenBao")
@@ -120,4 +120,4 @@ def test_a_ca_that_cannot_be_read_again_is_named(tmp_path, caller):
         entry = {"processes": places, "unit": "{name}", "service": [*places.values()]}
         entry["account"] = {"token": "file:token", "ca.crt": "env:OLD_CA"}
         with in_use(written(tmp_path, {"vault": entry})) as target:
-            assert "ca.crt no longer fits" in sight.look(target)["vault"]["why"]
+            assert "ca.crt no longer fits" in unseen_stores.find_unseen_stores(target)["vault"]["why"]

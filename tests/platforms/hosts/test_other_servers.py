@@ -61,7 +61,9 @@ def file(tmp_path, started, monkeypatch):
 
 def test_nothing_is_taken_away_if_no_client_could_notice(file):
     parts = platform_file.Parts({"servers": platform_file.read(file).content["servers"]})
-    assert "no client could notice" in refusals.lacking(file_choice.catalogue(parts)["queue-kill"], parts)
+    assert "no client could notice" in refusals.what_file_lacks(
+        file_choice.generated_experiments(parts)["queue-kill"], parts
+    )
 
 
 def test_a_group_is_killed_together_and_nothing_else(file):
@@ -93,8 +95,10 @@ def test_the_first_run_lists_these_servers_and_their_commands_and_asks(file):
 def test_a_server_that_does_not_allow_a_fault_is_left_out_alone(file, monkeypatch):
     monkeypatch.setattr(Process, "cannot", lambda server, _: "it would be removed" * (server.name == "b"))
     with in_use(file) as target:
-        every = single_points.for_servers(file_choice.experiments(target.parts, Options(("each-server-kill",))), target)
-        assert [refusals.on(each, target) for each in every] == ["", "it would be removed", ""]
+        every = single_points.resolve_placeholders(
+            file_choice.choose_experiments(target.parts, Options(("each-server-kill",))), target
+        )
+        assert [refusals.why_refused(each, target) for each in every] == ["", "it would be removed", ""]
         with pytest.raises(ActivityFailed, match="it would be removed"):
             taking_away.take_away("kill", "servers.queue/=a", whole_machine=True)
         actions.revert()

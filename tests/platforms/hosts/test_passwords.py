@@ -412,7 +412,10 @@ def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path,
             "account": {"token": "env:VAULT_TOKEN"},
         }
         file = written(tmp_path, {"vault": entry})
-        with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
+        with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+            target,
+            _,
+        ):
             [said] = components.of(target, "vault").answers().values()
     assert (said.trouble, sent) == (trouble, [])
 
@@ -517,7 +520,10 @@ def test_the_stock_client_of_a_file_checks_the_masters_name(sets, tmp_path, call
     content = {"redis": {"processes": {"r": f"localhost:{master}"}, "tls": True, **account}}
     content["sentinel"] = {"processes": {"s": f"{HERE}:{sets.start(PASSWORD, 'ours', mymaster=master)}"}, **account}
     file = written(tmp_path, content)
-    with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
+    with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+        target,
+        _,
+    ):
         write = sentinel_client(Spec("run", str(tmp_path), [], target.instances(), services=target.services()), 1)
         with nullcontext() if works else pytest.raises(redis.ConnectionError, match="is issued for none"):
             write()

@@ -223,7 +223,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     assert volume
     Container(cluster, ["2026-01-01T00:00:01.1Z round 1\n"], exit_code=137)
     judged: list[Path] = []
-    monkeypatch.setattr(cluster_life.run_folder, "conclude", judged.append)
+    monkeypatch.setattr(cluster_life.run_folder, "write_and_print_report", judged.append)
     monkeypatch.setattr(cluster_life.run_folder, "RUNS", tmp_path / "here")
     monkeypatch.setattr(jobs, "reader", lambda api, _: contextlib.nullcontext(Reader(api, "reader")))
     monkeypatch.setattr(ReleaseJob, "__init__", _named(ReleaseJob.__init__))

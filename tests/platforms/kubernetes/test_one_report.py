@@ -50,7 +50,7 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
         folder = tmp_path / "runs" / command[0]
         if command[0] == "run":
             synthetic_run.build(folder, ["vault-leader-kill"], rounds=1)
-            run_folder.conclude(folder)
+            run_folder.write_and_print_report(folder)
         else:
             record(command[0], run_folder.create(plain, {"seed": None}, folder=folder))
         return 0, [folder]

@@ -79,7 +79,10 @@ def test_a_run_learns_the_ttl_without_a_superuser(cluster, tmp_path):
     cluster.sql("db1", "CREATE ROLE app LOGIN")
     cluster.wait_for("db2", "SELECT to_regrole('app') IS NOT NULL")
     file = rules_without(cluster, tmp_path, username="app").file
-    with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
+    with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+        target,
+        _,
+    ):
         assert components.of(target, "postgresql").waits()[0].most_ms == 20_000
 
 

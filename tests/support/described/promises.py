@@ -11,7 +11,7 @@ from tests.support.described.shop_file import written
 def promised(folder, text, *names, copies=5, **options):
     """Return the promises of a run by their ids, as they are read from its folder."""
     parts = platform_file.read(written(folder, text))
-    chosen = file_choice.experiments(parts, Options(names, **options))
-    found = for_platform.promised(chosen, Description(parts.content), {"postgresql": copies})
+    chosen = file_choice.choose_experiments(parts, Options(names, **options))
+    found = for_platform.promises_for(chosen, Description(parts.content), {"postgresql": copies})
     promises.store(folder, found)
     return {each.id: each for each in promises.of_run(folder)}

@@ -7,13 +7,13 @@ from chaosblink.maintenance import mailbox
 RUN = """
 import signal, sys
 from pathlib import Path
-from chaosblink.maintenance.command import Command
+from chaosblink.maintenance.command import MaintenanceCommand
 from chaosblink.system import environment
 from chaosblink.waiting import until
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 environment.isolate()
-beside = Command(["sh", "-c", sys.argv[1]], Path())
+beside = MaintenanceCommand(["sh", "-c", sys.argv[1]], Path())
 with beside.when_ready(lambda text: Path("said").write_text(text)):
     Path("ready").touch()
     until(lambda: beside.failure is not None or Path("fail").exists(), 60, "the command ends")

@@ -18,7 +18,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from chaosblink.components.tls import trust
-from chaosblink.waiting import Timeout, repeated, until
+from chaosblink.waiting import Timeout, repeating_in_background, until
 from tests.support.claims import free_port
 from tests.support.servers.vault_servers import BAO
 from tests.support.user_commands import call
@@ -292,7 +292,7 @@ def undisturbed(servers):
         wanted = len(taken) + 15  # longer than the second after which Redis counts its replicas again
         until(lambda: len(taken) >= wanted, 60, "the client writes")
 
-    with repeated(lambda: taken.append(servers.write()), 0.1, ends_within=20):
+    with repeating_in_background(lambda: taken.append(servers.write()), 0.1, ends_within=20):
         until(lambda: taken, 60, "the client writes")
         yield
         until_more()

@@ -29,7 +29,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
 from chaosblink.system.child_process import what_went_wrong
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
 """Where a restored server listens, as in platform/chart/files/backup/settings.sh; each further Redis set one higher."""
@@ -110,7 +110,7 @@ class Backups:
                 return False
             return bool(row and row[0])
 
-        require(exists, MADE_WITHIN_S, "a full backup is there", every=0.2)
+        wait_or_fail(exists, MADE_WITHIN_S, "a full backup is there", every=0.2)
 
     def _archive(self) -> None:
         """Switch to a new WAL segment, and wait until the old one is in the repository."""
@@ -125,7 +125,7 @@ class Backups:
                 last = connection.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
                 return bool(last and last[0] and last[0] >= segment)
 
-            require(archived, ARCHIVED_WITHIN_S, f"the repository has {segment}", every=0.2)
+            wait_or_fail(archived, ARCHIVED_WITHIN_S, f"the repository has {segment}", every=0.2)
 
     def _script(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
         """Return the command line and the environment that run one of the scripts on the backup server."""

@@ -18,7 +18,7 @@ import yaml
 from blinkchamber.chart import chart_names
 from chaosblink import components
 from chaosblink.components.entry import CA
-from chaosblink.instances import FACTS, Instance, Service, authority
+from chaosblink.instances import SERVICE_GUARANTEES, Instance, Service, authority
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.kubernetes.names import COMPONENT
 
@@ -46,7 +46,7 @@ def entry(target: Target, component: str) -> Entry:
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
     keys = list(product.settings)
     if product.has_data:
-        keys += ["hand_over", *FACTS]
+        keys += ["hand_over", *SERVICE_GUARANTEES]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
     location = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
     if product.has_service and not in_cluster(target):

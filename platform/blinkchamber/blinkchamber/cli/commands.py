@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from blinkchamber.cli import doctor, extended, set_up, suite_commands
 from blinkchamber.cli import platform_commands as platform
-from chaosblink.cli.help_page import Tasks
+from chaosblink.cli.help_page import CommandsByTask
 
-TASKS: Tasks = {
+TASKS: CommandsByTask = {
     "Prepare this machine": {
         doctor.examine_machine: "Check whether this machine can run BlinkChamber.",
         platform.packages: "Install the Debian packages of a local BlinkChamber.",

@@ -9,14 +9,14 @@ import click
 from click.shell_completion import CompletionItem
 
 from blinkchamber.local.target import read_record, standing
-from chaosblink.cli.completion import matching
+from chaosblink.cli.completion import completions_among
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 
 
 def platforms(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return the names of the local platforms."""
     running_platforms = standing()
-    return matching(running_platforms, begun)
+    return completions_among(running_platforms, begun)
 
 
 def instances(context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
@@ -25,7 +25,7 @@ def instances(context: click.Context, _parameter: click.Parameter, begun: str) -
         layout, _ = read_record(str(context.params.get("name") or DEFAULT_NAME))
     except (PlatformError, OSError, ValueError, KeyError):
         return []
-    return matching([instance.name for instance in layout.instances()], begun)
+    return completions_among([instance.name for instance in layout.instances()], begun)
 
 
 def values(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
@@ -34,4 +34,4 @@ def values(_context: click.Context, _parameter: click.Parameter, begun: str) -> 
 
     before, comma, key = begun.rpartition(",")
     known = [f"{name}={default}" for name, default in chart_values.defaults().items()]
-    return matching([f"{before}{comma}{each}" for each in known if each.startswith(key)], begun)
+    return completions_among([f"{before}{comma}{each}" for each in known if each.startswith(key)], begun)

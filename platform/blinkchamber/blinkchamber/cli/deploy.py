@@ -15,8 +15,8 @@ import click
 from blinkchamber.chart.chart_names import KIND_PREFIX, cluster_of, is_kind, kind_images_file
 from blinkchamber.cli.options import values_options
 from blinkchamber.locations import SCRIPTS
-from chaosblink.cli.errors import CommandLine
-from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
+from chaosblink.cli.errors import OneLineErrorGroup
+from chaosblink.cli.options import Duration, one_line_errors_for, progress_printer, set_env_during_command
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import TARGET
 from chaosblink.system.terminal import use_utf8
@@ -25,7 +25,7 @@ DEFAULT_CONTEXT = "kind-blinkchamber"
 """The cluster of scripts/create-kind-cluster.sh. Any other must be named."""
 
 
-clear_errors = clear_errors_of("deploy-umbrella", "`status` shows what is left")
+clear_errors = one_line_errors_for("deploy-umbrella", "`status` shows what is left")
 """Turns an exception into a short message and an exit code."""
 
 
@@ -58,11 +58,11 @@ upstream_option = click.option(
 )
 
 
-@click.group(cls=CommandLine, guard=clear_errors, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=OneLineErrorGroup, guard=clear_errors, context_settings={"help_option_names": ["-h", "--help"]})
 def main() -> None:
     """Deploy BlinkChamber on a Kubernetes cluster, or remove it."""
     use_utf8()
-    set_until_closed(click.get_current_context(), TARGET, "kubernetes")  # values are checked for it
+    set_env_during_command(click.get_current_context(), TARGET, "kubernetes")  # values are checked for it
 
 
 @main.command()
@@ -79,7 +79,7 @@ def install(
     from blinkchamber.cluster import upstream as products
     from blinkchamber.cluster.release import Release, values
 
-    say = progress()
+    say = progress_printer()
     chosen = values(context, overrides, images or kind_images_file(context))
     release = Release(context, say)
     if upstream:
@@ -98,7 +98,7 @@ def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, withi
     from blinkchamber.cluster.release import Release, values
 
     chosen = values(context, overrides, images or kind_images_file(context), upgrade=True)
-    Release(context, progress()).upgrade(chosen, within)
+    Release(context, progress_printer()).upgrade(chosen, within)
 
 
 @main.command()
@@ -117,7 +117,7 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
 
     if not is_kind(context):
         raise PlatformError(f"{context} is not a kind cluster; remove a part with: upgrade --set PART.enabled=false")
-    say = progress()
+    say = progress_printer()
     release = Release(context, say)
     deployed = complete(release.chosen_values())
     wanted = complete(values(context, overrides, None))  # a new installation gets only the parts that fit
@@ -141,7 +141,7 @@ def rollback(context: str, revision: int | None, within: int) -> None:
     """Return to an earlier revision."""
     from blinkchamber.cluster.release import Release
 
-    Release(context, progress()).rollback(revision, within)
+    Release(context, progress_printer()).rollback(revision, within)
 
 
 @main.command()
@@ -152,7 +152,7 @@ def uninstall(context: str, purge: bool) -> None:
     from blinkchamber.cluster import upstream as products
     from blinkchamber.cluster.release import Release
 
-    say = progress()
+    say = progress_printer()
     release = Release(context, say)
     products.uninstall(context, say)
     release.uninstall(purge)
@@ -164,7 +164,7 @@ def secrets(context: str) -> None:
     """Create missing namespaces, secrets and certificates, including those of the mail servers."""
     from blinkchamber.cluster.release import Release, values
 
-    Release(context, progress()).prepare(values(context, (), None))
+    Release(context, progress_printer()).prepare(values(context, (), None))
 
 
 @main.command()
@@ -173,7 +173,7 @@ def status(context: str) -> None:
     """Show each workload's ready and wanted pods. Exit code 0 if all are ready, 1 if not, 2 if nothing is installed."""
     from blinkchamber.cluster.release import RELEASE, Release
 
-    release = Release(context, progress())
+    release = Release(context, progress_printer())
     state = release.helm_status()
     if not state:
         raise PlatformError(f"{RELEASE} is not installed on {context}: {SCRIPTS}/deploy-umbrella.sh install")
@@ -192,7 +192,7 @@ def test(context: str) -> None:
     """Run the chart's own test on what is deployed."""
     from blinkchamber.cluster.release import Release
 
-    click.echo(Release(context, progress()).test())
+    click.echo(Release(context, progress_printer()).test())
 
 
 @main.command("fetch-vault")

@@ -25,7 +25,7 @@ from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_
 from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
 from chaosblink.cli import cluster_commands, conformance_command, run_commands, watch_command
-from chaosblink.cli.options import Duration, progress
+from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
 SUBJECTS = {
@@ -103,7 +103,7 @@ def run(
         _invoke_engine(run_commands.run, **choices)
         return
     if choices["listing"]:
-        click.echo(run_commands.installed_table())
+        click.echo(run_commands.installed_experiments_table())
         return
     from blinkchamber.conformance import after_faults
     from blinkchamber.runs.run import run as run_chaos
@@ -111,7 +111,7 @@ def run(
     options, earlier_run = run_commands.read_choices(choices)
     if (options.variables or options.var_files) and _target() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
-    report_progress = progress()
+    report_progress = progress_printer()
     conformance_step = after_faults.step(choices["name"], options, conformance, report_progress)
     sys.exit(
         run_chaos(choices["name"], options, keep, overrides, report_progress, earlier_run, conformance_step, include)
@@ -221,7 +221,7 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
         raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
     api = connect(name)
     image = image or values.suite_image(values.read_deployed(api))
-    release_suite.allow(api, image, release_suite.command_options(name), nightly, progress())
+    release_suite.allow(api, image, release_suite.command_options(name), nightly, progress_printer())
 
 
 @_extends(cluster_commands.disallow)
@@ -236,9 +236,9 @@ def disallow(name: str) -> None:
     api = connect(name)
     try:
         described_rights.revoke(api)
-        release_suite.disallow(api, progress())
+        release_suite.disallow(api, progress_printer())
     finally:  # last, because ZITADEL or Vault may be unreachable until the faults are undone
-        tokens.revoke(api, progress())
+        tokens.revoke(api, progress_printer())
 
 
 @_extends(cluster_commands.fetch)

@@ -13,7 +13,7 @@ from typing import Any
 import click
 
 from blinkchamber.cli import completion
-from chaosblink.cli.options import context_option, to_environment
+from chaosblink.cli.options import context_option, export_option_as
 from chaosblink.platforms import DEFAULT_NAME, TARGET, PlatformError
 
 PLACES = ("local", "kind", "kubernetes")
@@ -23,7 +23,7 @@ _target_option = click.option(
     type=click.Choice(PLACES),
     expose_value=False,
     is_eager=True,
-    callback=to_environment(TARGET),
+    callback=export_option_as(TARGET),
     help="Where the platform runs [default: local, or kubernetes with --context]; kind is the context kind-<name>.",
 )
 _name_option = click.option(

@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from chaosblink.cli import run_commands
-from chaosblink.cli.options import progress
+from chaosblink.cli.options import progress_printer
 from chaosblink.platforms import TARGET, PlatformError
 
 _OPTIONS: dict[str, dict[str, Any]] = {
@@ -65,9 +65,9 @@ def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
     from blinkchamber.own_chart.run import run
     from chaosblink.conformance.charts.renderer import Chart
 
-    if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands.is_given(name)]:
+    if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands.was_typed(name)]:
         raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")
-    if run_commands.is_given("target") and os.environ[TARGET] != "kind":
+    if run_commands.was_typed("target") and os.environ[TARGET] != "kind":
         raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
     if not chart_choices["chart"]:
         raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")
@@ -81,4 +81,4 @@ def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
         chart, chart_choices["manifest"], before_install, after_vault, chart_choices["image"], platform_file
     )
     options, earlier_run = run_commands.read_choices(choices)
-    return run(request, options, earlier_run, choices["keep"], progress())
+    return run(request, options, earlier_run, choices["keep"], progress_printer())

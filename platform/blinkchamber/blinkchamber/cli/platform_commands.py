@@ -19,7 +19,7 @@ from blinkchamber.cli.options import instance_argument, name_option, or_in_clust
 from blinkchamber.cli.programs import exit_code_of
 from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held, state_of
 from blinkchamber.locations import SCRIPTS
-from chaosblink.cli.options import Duration, progress
+from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.system.locations import PLATFORM
@@ -53,12 +53,12 @@ def up(
     if all_parts:
         overrides = (json.dumps(fitting_memory("kind" if cluster else "local", this_machine())), *overrides)
     if cluster:
-        say = progress()
+        say = progress_printer()
         if replace_unreachable:
             cluster.remove_if_unreachable(say)
         cluster.up(overrides, say)
         return
-    bring_up(name, overrides, network, progress())
+    bring_up(name, overrides, network, progress_printer())
 
 
 @click.command()
@@ -73,7 +73,7 @@ def status(name: str, as_json: bool, within: float) -> None:
     from blinkchamber.lifecycle.status import render_status, survey
 
     or_in_cluster(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
-    say = (lambda _: None) if as_json else progress()
+    say = (lambda _: None) if as_json else progress_printer()
     rows, gaps = survey(open_target(name), within, say)
     click.echo(
         json.dumps({"instances": rows, "not_redundant": gaps}, indent=1) if as_json else render_status(rows, gaps)

@@ -15,7 +15,7 @@ import click
 
 from blinkchamber.cli.options import name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
-from chaosblink.cli.options import Duration, progress
+from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
 
@@ -43,7 +43,7 @@ def conformance(name: str, **options: Any) -> None:
 
     if options["into"]:
         check_unsigned(options["into"])
-    sys.exit(run_conformance(name, progress=progress(), **options))
+    sys.exit(run_conformance(name, progress=progress_printer(), **options))
 
 
 @click.command()
@@ -66,7 +66,7 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
         raise PlatformError("one kind at a time: --events, --mails or --films")
     what, number = next(iter(chosen.items()), ("events", 100_000))
     options |= {"what": what, "number": number}
-    sys.exit(run_soak(name, progress=progress(), **options))
+    sys.exit(run_soak(name, progress=progress_printer(), **options))
 
 
 @click.command()
@@ -146,7 +146,7 @@ def _load_from_pods(name: str, workers: str, mix: str) -> None:
 
     if not (cluster := cluster_life.selected_cluster(name)):
         raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
-    click.echo(cluster.load(workers, mix, progress()))
+    click.echo(cluster.load(workers, mix, progress_printer()))
 
 
 def _find_knee(target: Target, step_s: float, mix: str) -> None:
@@ -154,10 +154,10 @@ def _find_knee(target: Target, step_s: float, mix: str) -> None:
     from blinkchamber.load import load_page, measure
     from chaosblink.runs import run_folder
 
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     with holding(target):  # keeps other runs away
-        folder = run_folder.place("load")
-        file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress())
+        folder = run_folder.reserve_folder("load")
+        file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress_printer())
     click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")
 
 
@@ -183,4 +183,4 @@ def hunt(
     """
     from blinkchamber.runs import hunt as hunting
 
-    sys.exit(hunting.hunt(name, store, budget_s, seed, sweeping, keep, overrides, progress()))
+    sys.exit(hunting.hunt(name, store, budget_s, seed, sweeping, keep, overrides, progress_printer()))

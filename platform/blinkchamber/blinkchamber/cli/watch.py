@@ -151,7 +151,7 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
 
 def _watches(target: Target, board: Board) -> Watches:
     """Return the observer, which asks each server for its role and passes the answers to `board.event`."""
-    spec = specs.observer(target, target.state, [])
+    spec = specs.observer_spec(target, target.state, [])
     return Watches(replace(spec, others_hz=ROLES_HZ, patience_ms=PATIENCE_S * 1000), board)
 
 

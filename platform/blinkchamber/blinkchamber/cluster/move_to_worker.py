@@ -22,7 +22,7 @@ from chaoslib.types import Experiment
 
 from blinkchamber.cluster.placement import on_a_worker
 from chaosblink import components
-from chaosblink.history import NOTHING_DONE
+from chaosblink.history import NOTHING_DONE_PREFIX
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import ROUND
@@ -65,7 +65,9 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)
     except (ActivityFailed, PlatformError, Timeout) as error:
-        raise InterruptExecution(f"{NOTHING_DONE}{error}") from None  # the prefix says that the round has not begun
+        raise InterruptExecution(
+            f"{NOTHING_DONE_PREFIX}{error}"
+        ) from None  # the prefix says that the round has not begun
     logger.info(f"{victim} was moved away from the control plane first")
 
 

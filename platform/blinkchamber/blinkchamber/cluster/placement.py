@@ -9,7 +9,7 @@ import logging
 
 from chaoslib.exceptions import ActivityFailed
 
-from chaosblink.activities import failing
+from chaosblink.activities import errors_fail_activity
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.selectors import resolve
 
@@ -20,7 +20,7 @@ def on_a_worker(victim: str) -> bool:
     """Return whether no instance of `victim` is on the control plane; ActivityFailed outside a cluster."""
     from chaosblink.platforms.kubernetes import changes
 
-    with failing():  # turns our errors into Chaos Toolkit's ActivityFailed
+    with errors_fail_activity():  # turns our errors into Chaos Toolkit's ActivityFailed
         target = open_target()
         if not in_cluster(target):
             raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")

@@ -37,7 +37,7 @@ from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
 from chaosblink.system.locations import PLATFORM
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 Progress = Callable[[str], None]
 
@@ -187,7 +187,7 @@ class Release:
             self._roll_back(revision, within, wait=False)
         finally:
             generated.put_webhook_ca(self.api, current_ca)
-        require(lambda: all(each.whole for each in self.workloads()), within, "every pod is ready", every=0.5)
+        wait_or_fail(lambda: all(each.whole for each in self.workloads()), within, "every pod is ready", every=0.5)
 
     def _roll_back(self, revision: int | None, within: int, wait: bool = True) -> None:
         with self._helm_action("rollback") as client:
@@ -200,7 +200,7 @@ class Release:
             client.uninstall(within)
         with suppress(Missing):  # Helm leaves the pod of its test
             self.api.ask("delete the test's pod", f"{CORE}/namespaces/database/pods/platform-test", "DELETE")
-        require(lambda: not pods(self.api), within, "no pod is left", every=0.5)
+        wait_or_fail(lambda: not pods(self.api), within, "no pod is left", every=0.5)
         if purge:
             self._purge(within)
 
@@ -336,7 +336,7 @@ class Release:
 
         for name in remaining():
             self.api.ask(f"delete namespace {name}", f"{CORE}/namespaces/{name}", "DELETE")
-        require(lambda: not remaining(), within, "the namespaces are gone", every=0.5)
+        wait_or_fail(lambda: not remaining(), within, "the namespaces are gone", every=0.5)
         self._progress("the namespaces that the installer created are gone, with their volumes and secrets")
 
 

@@ -33,7 +33,7 @@ from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
 from chaosblink.system.locations import PLATFORM
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 UPSTREAM = PLATFORM / "upstream"
 DEFINITION = "CustomResourceDefinition"
@@ -169,7 +169,9 @@ def _install_definitions(api: Api, address: str) -> None:
     wanted = [each for each in yaml_files.load_all(text) if each]
     Applier(api).apply([each for each in wanted if existing(api, each) is None])
     kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
-    require(lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
+    wait_or_fail(
+        lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5
+    )
 
 
 def _is_served(api: Api, definition: Json) -> bool:

@@ -16,7 +16,7 @@ from blinkchamber.components.deployed import Deployed, Group, LocalPlan
 from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
 from chaosblink.components.server import Answer, Known, Redundancy
 from chaosblink.components.target import Target
-from chaosblink.instances import Instance, name_at
+from chaosblink.instances import Instance, server_name_at
 from chaosblink.products.postgresql.server import Sql
 
 if TYPE_CHECKING:
@@ -81,7 +81,7 @@ class Pgpool(Deployed):
             nodes = self.nodes(instance)
             if len(nodes) != len(servers):
                 problems.append(f"{instance.name} knows {len(nodes)} servers")
-            elif (used := [name_at(servers, host) for host in _primaries(nodes)]) != primaries:
+            elif (used := [server_name_at(servers, host) for host in _primaries(nodes)]) != primaries:
                 problems.append(f"{instance.name} uses {used} as the primary instead of {primaries}")
         if problems or len(primaries) != 1:
             return Redundancy(False, "; ".join(problems) or f"primaries: {primaries}")

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, ClassVar
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.waits import PROXY, WRITES, Wait
-from chaosblink.history import PROMOTING, REJOINING
+from chaosblink.history import STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import server
 
@@ -69,8 +69,8 @@ class Postgresql(server.Postgresql, Deployed):
     }
     # Patterns of the log lines that show each stage of a failover.
     stages: ClassVar = server.Postgresql.stages | {
-        PROMOTING: (": promoting$",),
-        REJOINING: ("{old}: (rewinding to|cloning from)",),
+        STAGE_PROMOTING: (": promoting$",),
+        STAGE_REJOINING: ("{old}: (rewinding to|cloning from)",),
     }
 
     @classmethod

@@ -26,7 +26,7 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY)}
 """Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
@@ -103,7 +103,7 @@ def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
         return "Seal Type" in kubectl.tried("exec", "-n", namespace, pod, "--", "vault", "status").stdout
 
     try:
-        require(answers, UP_WITHIN_S, f"the fresh Vault in {namespace} answers", every=0.5)
+        wait_or_fail(answers, UP_WITHIN_S, f"the fresh Vault in {namespace} answers", every=0.5)
     finally:
         del kubectl.done[commands_before:]  # a test reports its commands, and these checks are not among them
 

@@ -166,7 +166,7 @@ def _run_and_report(
     returns the texts that must not appear in a verdict.
     """
     began = time.monotonic()
-    folder = into or run_folder.place(f"{target.kind}-{kind}")
+    folder = into or run_folder.reserve_folder(f"{target.kind}-{kind}")
     if not into:
         run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing

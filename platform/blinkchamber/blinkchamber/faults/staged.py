@@ -21,7 +21,7 @@ from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.faults.pause import Pause
-from chaosblink.history import DETECTED, ELAPSED, PROMOTING, REJOINING
+from chaosblink.history import STAGE_DETECTED, STAGE_ELAPSED, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.injection.staged import (
@@ -111,12 +111,12 @@ class Failover:
 
     def _may_log(self, stage: str, instance: Instance) -> bool:
         """Return whether a line of this server can mean this stage now: servers log similar lines when they start."""
-        if stage in (DETECTED, PROMOTING):
+        if stage in (STAGE_DETECTED, STAGE_PROMOTING):
             return instance != self._old
         # All other stages follow the promotion. Any server may log the rejoining, but only the new leader the rest.
-        if PROMOTING not in self.seen:
+        if STAGE_PROMOTING not in self.seen:
             return False
-        return stage == REJOINING or instance == self.seen[PROMOTING].instance
+        return stage == STAGE_REJOINING or instance == self.seen[STAGE_PROMOTING].instance
 
 
 def logged_at(line: str) -> int:
@@ -136,8 +136,8 @@ def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) ->
         first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
         end_first = _ending(target, first, old) if staging.then == REVERT else None
         with _realtime_priority():
-            if staging.stage == ELAPSED:  # no stage in the logs, but a time after the first fault
-                sighting = Sighting(ELAPSED, old, "the fault", first.t0)
+            if staging.stage == STAGE_ELAPSED:  # no stage in the logs, but a time after the first fault
+                sighting = Sighting(STAGE_ELAPSED, old, "the fault", first.t0)
             else:
                 sighting = failover.until(staging.stage, WITHIN_S)
             due_at = wait_until_due(sighting, staging)

@@ -172,7 +172,7 @@ class Cluster:
             raise PlatformError(f"--workers {workers}: numbers of pods, as in 1,2,4")
         api = self._opened()
         options = command_options(self.name)
-        folder = run_folder.place(f"{self.kind}-load")
+        folder = run_folder.reserve_folder(f"{self.kind}-load")
         return drive(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
 
     def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:

@@ -75,7 +75,7 @@ def running_platform(
 
     A pod of the suite uses the platform of its cluster. PlatformError if the run's folder could not be written.
     """
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     is_new = not names.in_pod() and not os.path.lexists(state_of(name))
     if is_new:
         bring_up(name, overrides, "auto", progress if is_verbose() else _without_steps(progress))

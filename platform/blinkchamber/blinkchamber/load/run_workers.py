@@ -35,9 +35,9 @@ def needed(command: list[str], values: Mapping[str, Any]) -> int:
     The chart's value `rates.workers` sets the number. Without it, an absolute `--load` gets as many as its rate
     needs. A percentage gets none, because the rate is not known before the run.
     """
-    count = int((values.get(rates.RATES) or {}).get("workers", 0))
+    count = int((values.get(rates.RATES_KEY) or {}).get("workers", 0))
     if "--load" in command:
-        load, is_percentage = rates.read_load(command[command.index("--load") + 1])
+        load, is_percentage = rates.parse_load_option(command[command.index("--load") + 1])
         if not count and not is_percentage:
             count = math.ceil(load / locust.WORKER_RATE)
     elif "--find-load" not in command:

@@ -49,7 +49,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.ownership import usual_umask
 from chaosblink.system.state import state_root, write_private
-from chaosblink.waiting import Timeout, require, until
+from chaosblink.waiting import Timeout, until, wait_or_fail
 
 Progress = Callable[[str], None]
 
@@ -367,4 +367,4 @@ def _end_processes(layout: Layout, state: Path) -> None:
                 os.kill(pid, signal.SIGKILL)
         return not alive
 
-    require(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)
+    wait_or_fail(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)

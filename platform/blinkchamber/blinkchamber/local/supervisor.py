@@ -23,7 +23,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.system.environment import minimal
 from chaosblink.system.locations import PLATFORM
 from chaosblink.system.processes import started
-from chaosblink.waiting import require, until
+from chaosblink.waiting import until, wait_or_fail
 
 
 def configure(layout: Layout, state: Path) -> None:
@@ -129,7 +129,7 @@ class Supervisor:
                     os.killpg(info["pid"], signal.SIGKILL)
             return False
 
-        require(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
+        wait_or_fail(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
 
     def pid(self, name: str) -> int:
         """Return the pid of the program's main process, 0 while it is down."""

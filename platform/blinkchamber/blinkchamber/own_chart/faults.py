@@ -15,7 +15,7 @@ from pathlib import Path
 
 from blinkchamber.own_chart.cluster import KindCluster
 from blinkchamber.own_chart.planning import InstallPlan, Progress
-from chaosblink.cli.options import BAD_INPUT
+from chaosblink.cli.options import EXIT_BAD_INPUT
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.experiments import experiment, file_choice, resolver, single_points
 from chaosblink.experiments.options import Options
@@ -36,14 +36,14 @@ STARTS = 3
 
 def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None:
     """Raise PlatformError for a choice of experiments that no installation of this chart can satisfy."""
-    experiment.check_values(options)
-    experiment.storm_length(options)
+    experiment.check_vars_have_experiment(options)
+    experiment.requested_storm_s(options)
     if options.everything and options.experiments:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
     products = {container.kind for container in plan.release.servers}
     if not products and not plan.may_have_more:
         raise PlatformError("the chart has no server that BlinkChaos knows: check its values, or add --platform FILE")
-    catalogue = file_choice.catalogue(Parts({}))  # the experiments that exist whatever a platform file says
+    catalogue = file_choice.generated_experiments(Parts({}))  # the experiments that exist whatever a platform file says
     for name in options.experiments:
         if name in catalogue:
             product = catalogue[name].component
@@ -115,7 +115,7 @@ def run(
             repeat_with,
             with_rules=False,
         )
-        stopped_at_first_check = code == BAD_INPUT and not folders
+        stopped_at_first_check = code == EXIT_BAD_INPUT and not folders
         if not stopped_at_first_check:
             break
     return code, folders

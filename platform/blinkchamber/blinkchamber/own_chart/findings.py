@@ -21,7 +21,7 @@ from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import RUN
 from chaosblink.recording.rule_results import FAIL, UNKNOWN
 from chaosblink.report.readiness import ConformanceReport
-from chaosblink.runs.rule_verdicts import verdict
+from chaosblink.runs.rule_verdicts import verdict_on_rule
 from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
@@ -70,6 +70,6 @@ class ReportAdditions:
     def _store_rules(self, folder: Path) -> None:
         """Store a verdict for each rule. Without any, the run fails."""
         if self.readiness.results:
-            suite_results.store(folder, [verdict(result, self.command) for result in self.readiness.results])
+            suite_results.store(folder, [verdict_on_rule(result, self.command) for result in self.readiness.results])
         else:
             suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")

@@ -35,7 +35,7 @@ from chaosblink.system.environment import of_caller
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.locations import RUNS
 from chaosblink.system.state import write_private
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 if TYPE_CHECKING:
     from blinkchamber.own_chart.set_up import SetUp
@@ -272,8 +272,8 @@ def _until(step: Callable[[], bool]) -> None:
         except Exception as error:
             return error
 
-    # `require` would retry after an exception, so `turn` returns it, which counts as true.
-    result = require(turn, LONGEST_S, "the installation is ready", every=1.5)
+    # `wait_or_fail` would retry after an exception, so `turn` returns it, which counts as true.
+    result = wait_or_fail(turn, LONGEST_S, "the installation is ready", every=1.5)
     if isinstance(result, Exception):
         raise result
 

@@ -24,7 +24,7 @@ from chaosblink.conformance.charts.references import SECRET
 from chaosblink.conformance.charts.release import Release
 from chaosblink.conformance.charts.renderer import Chart, Renderer
 from chaosblink.conformance.charts.rules import ChartRelease
-from chaosblink.instances import PlatformError, refuse
+from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.recording.chart_results import ChartResult
@@ -91,7 +91,7 @@ def planned(request: InstallRequest, off: dict[str, str], progress: Progress) ->
         # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
             with_crds = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
-            refuse(_unknown_kinds(release, [*prerequisites, *with_crds]))
+            raise_if_any(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
         findings = {one.rule: one for one in checked.results if isinstance(one, ChartResult) and one.status == FAIL}

@@ -49,7 +49,7 @@ def run(
     check_options(options, earlier)
     if options.find_load:
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
-    run_folder.check_parent()
+    run_folder.check_can_write_runs()
     corrections = _corrections(request.corrections)
     rules_off = {}  # the conformance rules that the user has turned off, with the reasons
     if request.corrections and corrections.get(RULES_OFF):
@@ -84,7 +84,7 @@ def run(
                 installed.save_logs()
     if folders:  # any further one is the repetition for --confirm
         print_table(folders[0])
-        run_folder.conclude(folders[0])
+        run_folder.write_and_print_report(folders[0])
     return code
 
 
@@ -93,7 +93,7 @@ def _corrections(file: Path | None) -> Json:
     corrections = read_corrections(file)
     if file and isinstance(corrections.get(LOCUSTFILE), str):
         corrections[LOCUSTFILE] = str(file.parent.absolute() / corrections[LOCUSTFILE])
-        locustfiles.files(Path(corrections[LOCUSTFILE]))  # only to fail early if it is unusable
+        locustfiles.with_dependencies(Path(corrections[LOCUSTFILE]))  # only to fail early if it is unusable
     return corrections
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 import httpx
 
 from blinkchamber.own_chart import stored_secrets, vault, zitadel
-from chaosblink.instances import PlatformError, one_line, refuse
+from chaosblink.instances import PlatformError, one_line, raise_if_any
 from chaosblink.platforms.kubernetes.api import Api, Away
 
 _KEYS = {zitadel.ACCOUNT: zitadel.TOKEN_KEYS, vault.ACCOUNT: vault.TOKEN_KEYS}
@@ -40,7 +40,7 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
             else:
                 stored_secrets.remove(api, namespace, name, (*keys, stored_secrets.SERVERS))
                 progress(f"revoked {described_token}; `chaosblink set-up` creates a new one")
-    refuse(problems)
+    raise_if_any(problems)
 
 
 def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[str]:

@@ -32,7 +32,7 @@ from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.vault.api import ADMIN_TOKEN, seal_type
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.waiting import Timeout, require, until
+from chaosblink.waiting import Timeout, until, wait_or_fail
 
 NAME = "chaosblink"
 """The name of the engine and of the policy."""
@@ -265,7 +265,9 @@ class VaultSetUp:
         assert self._leader
         with self._connect(self._leader) as client:
             # A new leader refuses requests until it has loaded its engines.
-            require(lambda: client.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5)
+            wait_or_fail(
+                lambda: client.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5
+            )
             yield client
 
     def _connect(self, server: Member) -> AbstractContextManager[PodClient]:

@@ -33,7 +33,7 @@ from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.identity.entry import BCRYPT_COST
 from chaosblink.products.identity.server import discovery
 from chaosblink.products.identity.trial import USERS_AT_ZITADEL
-from chaosblink.waiting import require
+from chaosblink.waiting import wait_or_fail
 
 ACCOUNT = "chaosblink-identity"
 """The Secret with the test users."""
@@ -107,7 +107,7 @@ def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
 
 def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
     """Create the application and the users, store their account, and return the entry's keys for it."""
-    server = require(lambda: _ready_server(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
+    server = wait_or_fail(lambda: _ready_server(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
     assert server
     issuer = part.written["issuer"]
     with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as client:
@@ -115,7 +115,7 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
         if not knows_issuer:
             issuer = _own_issuer(client.http, issuer)
         client.http.headers.update(_headers_for(issuer))
-        token = admin.token or require(
+        token = admin.token or wait_or_fail(
             lambda: _token_for(admin.key, client.http, issuer),
             STEP_S,
             f"ZITADEL accepts the key in {admin.source}",
@@ -175,7 +175,7 @@ def _ready_server(api: Api, part: Part) -> Member | None:
 def _own_issuer(http: httpx.Client, guess: str) -> str:
     """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
     what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
-    return str(require(lambda: zitadel_setup.json_of(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
+    return str(wait_or_fail(lambda: zitadel_setup.json_of(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
 
 
 def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:

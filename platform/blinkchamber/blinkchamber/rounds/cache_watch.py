@@ -16,10 +16,10 @@ import redis
 
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.redis import Redis
-from chaosblink.history import Event, write_lines
+from chaosblink.history import Event, append_records
 from chaosblink.platforms import Target
 from chaosblink.recording.files import CACHE_USE
-from chaosblink.waiting import repeated
+from chaosblink.waiting import repeating_in_background
 
 PROMISE = "zitadel-uses-its-cache"
 """The promise that is judged by this recording, and only in runs that have it."""
@@ -39,9 +39,9 @@ def watched(target: Target, component: str, folder: Path) -> Iterator[None]:
 
     def record() -> None:
         using = _using(target)
-        write_lines(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
+        append_records(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
 
-    with repeated(record, EVERY_S, ends_within=ENDS_WITHIN_S):
+    with repeating_in_background(record, EVERY_S, ends_within=ENDS_WITHIN_S):
         yield
 
 

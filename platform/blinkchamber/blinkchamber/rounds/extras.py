@@ -20,7 +20,7 @@ from blinkchamber.components.identity import runs_program
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
-from chaosblink.history import EDGE_REDIS, write_lines
+from chaosblink.history import EDGE_REDIS, append_records
 from chaosblink.instances import Services
 from chaosblink.recording.files import EVENT_READS, METRICS
 from chaosblink.system.child_process import ChildProcess
@@ -129,8 +129,8 @@ class PlatformExtras(Extras):
         from blinkchamber.rounds.monitored import monitored
 
         folder = Path(writers.folder)
-        write_lines(folder / METRICS, monitored(self.target, experiment, since))
+        append_records(folder / METRICS, monitored(self.target, experiment, since))
         if component == "eventrelay":
-            write_lines(folder / EVENT_READS, event_reads(self.target, writers, since))
+            append_records(folder / EVENT_READS, event_reads(self.target, writers, since))
         for instance in writers.instances:
             (folder / "logs" / f"{instance.name}.log").touch()

@@ -13,14 +13,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.history import Operation, Outcome, write_lines
+from chaosblink.history import Operation, Outcome, append_records
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import drive, people
 from chaosblink.products.identity.logins import FAILURES
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.recording.files import FORM_LOGINS
-from chaosblink.waiting import repeated
+from chaosblink.waiting import repeating_in_background
 
 PROMISE = "zitadel-forms-work-again"
 """The promise that is judged by this recording, and only in runs that have it."""
@@ -47,9 +47,9 @@ def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
         outcome: Outcome = "fail" if reason else "ok"
         end = time.monotonic_ns()
         done = Operation("forms", "login", attempt.id, due=start, start=start, end=end, outcome=outcome, reason=reason)
-        write_lines(folder / FORM_LOGINS, [done])
+        append_records(folder / FORM_LOGINS, [done])
 
     record()
-    with repeated(record, _PAUSE_S, ends_within=2 * _WITHIN_S):
+    with repeating_in_background(record, _PAUSE_S, ends_within=2 * _WITHIN_S):
         yield
     record()

@@ -22,7 +22,7 @@ from blinkchamber.lifecycle.platform_life import running_platform
 from chaosblink.experiments import experiment, resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.history import ELAPSED
+from chaosblink.history import STAGE_ELAPSED
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.platforms import PlatformError, Target
@@ -31,7 +31,7 @@ from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import BROKEN, opened
+from chaosblink.runs.run import BROKEN, open_session
 
 Progress = Callable[[str], None]
 LATEST_S = 0.5
@@ -50,7 +50,7 @@ class Attempt:
 
     def __str__(self) -> str:
         later = f" + {self.delay_s:g} s" if self.delay_s else ""
-        when = f"{self.delay_s:g} s" if self.stage == ELAPSED else f"{self.stage}{later}"
+        when = f"{self.delay_s:g} s" if self.stage == STAGE_ELAPSED else f"{self.stage}{later}"
         return f"{self.experiment} at {when}"
 
 
@@ -84,10 +84,10 @@ def through_stages(experiments: list[Experiment], rng: random.Random) -> Attempt
 def sweep(name: str, rng: random.Random) -> Attempts:
     """Narrow in on the length of a fault after which the old leader is replaced, then try lengths close to it."""
     # The leader survives a fault of `short_s` seconds, and is replaced after one of `long_s`.
-    # First double the length until the leader is replaced. The stage ELAPSED means: a time after the fault.
+    # First double the length until the leader is replaced. The stage STAGE_ELAPSED means: a time after the fault.
     short_s, long_s = 0.0, 1.0
     while True:
-        was_replaced = yield Attempt(name, ELAPSED, long_s)
+        was_replaced = yield Attempt(name, STAGE_ELAPSED, long_s)
         if was_replaced:
             break
         if long_s == WITHIN_S:
@@ -97,19 +97,19 @@ def sweep(name: str, rng: random.Random) -> Attempts:
     # Then bisect.
     while long_s - short_s > PRECISION_S:
         middle_s = round((short_s + long_s) / 2, 3)
-        was_replaced = yield Attempt(name, ELAPSED, middle_s)
+        was_replaced = yield Attempt(name, STAGE_ELAPSED, middle_s)
         if was_replaced:
             long_s = middle_s
         else:
             short_s = middle_s
     while True:
         nearby_s = long_s + rng.uniform(-LATEST_S, LATEST_S)
-        yield Attempt(name, ELAPSED, round(min(max(0.0, nearby_s), WITHIN_S), 3))
+        yield Attempt(name, STAGE_ELAPSED, round(min(max(0.0, nearby_s), WITHIN_S), 3))
 
 
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
     """Return the experiments that a hunt can use for a store; PlatformError if there is none."""
-    every = [each for each in experiment.every(progress) if each.hunt_at]
+    every = [each for each in experiment.read_installed(progress) if each.hunt_at]
     if not (of_store := [each for each in every if each.component == store]):
         stores = ", ".join(sorted({each.component for each in every}))
         raise PlatformError(f"there is no staged experiment for {store!r}: choose one of {stores}")
@@ -150,7 +150,7 @@ def hunt(
 def _usable(experiments: list[Experiment], target: Target, sweeping: bool, progress: Progress) -> list[Experiment]:
     """Return the experiments that can run here; a sweep needs one whose fault ends at the stage."""
     usable = []
-    refused = resolver.on(target, experiments, Options()).refusals
+    refused = resolver.resolve_on_platform(target, experiments, Options()).refusals
     for each in experiments:
         if why := refused.get(each.name):
             progress(f"{each.name} is not run: {why}")
@@ -168,7 +168,7 @@ def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadli
     """
     attempt = next(attempts)
     longest = 0.0
-    folder = run_folder.place("hunt")
+    folder = run_folder.reserve_folder("hunt")
     try:
         for number in itertools.count(1):
             began = time.monotonic()
@@ -179,14 +179,16 @@ def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadli
                 return
             attempt = attempts.send(outcome.replaced)
     finally:
-        run_folder.begun(folder)
+        run_folder.keep_unless_empty(folder)
 
 
 def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> Outcome:
     """Run one round. Its folder stays, with a report, only if it has found something."""
     variables = (f"stage={attempt.stage}", f"delay={attempt.delay_s:g}")
     options = Options((attempt.experiment,), only_round=1, seed=seed, variables=variables)
-    with opened(target, [experiment.find(attempt.experiment, variables)], options, lambda _: None, folder) as session:
+    with open_session(
+        target, [experiment.find(attempt.experiment, variables)], options, lambda _: None, folder
+    ) as session:
         verdicts = session.recording(attempt.experiment).verdicts
     recorded = read_run(folder).experiments[0].rounds[0]
     leaders = [read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADERS]
@@ -216,7 +218,7 @@ def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[
     every = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
     if untried := [str(attempt) for attempt in every if attempt not in tried]:
         yield f"not tried: {', '.join(untried)}"
-    swept = [each for each in outcomes if each.attempt.stage == ELAPSED]
+    swept = [each for each in outcomes if each.attempt.stage == STAGE_ELAPSED]
     if stayed := [each.attempt.delay_s for each in swept if each.replaced is False]:
         yield f"longest fault after which the old leader led again: {max(stayed):g} s"
     if lost := [each.attempt.delay_s for each in swept if each.replaced]:

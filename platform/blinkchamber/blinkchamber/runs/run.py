@@ -24,7 +24,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import Progress, brought_back, check_options, on
+from chaosblink.runs.run import Progress, check_options, finish_downloaded_run, run_experiments
 from chaosblink.system.environment import SUMMARY_FOLLOWS
 from chaosblink.system.terminal import is_verbose
 
@@ -55,7 +55,7 @@ def run(
     chosen = resolver.choose(options, complain=progress).experiments
     if cluster := cluster_life.selected_cluster(name):
         # A storm is a random series of faults, and counts as one experiment.
-        if options.storm and (why := resolver.in_place("kubernetes", chosen).get(chosen[0].name)):
+        if options.storm and (why := resolver.refusals_by_platform_kind("kubernetes", chosen).get(chosen[0].name)):
             raise PlatformError(f"{why}: use --target local")
         results = suite_results.latest(name, include)
         for command, folder in results.items():
@@ -69,18 +69,18 @@ def run(
             del os.environ[SUMMARY_FOLLOWS]
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
-        return brought_back(code, folders, earlier)  # writes the reports of the downloaded folders
+        return finish_downloaded_run(code, folders, earlier)  # writes the reports of the downloaded folders
     named_ones_must_run = options.experiments and options.needs_all
     if named_ones_must_run and not names.in_pod():
         _refuse_cluster_experiments(chosen)
     with running_platform(name, overrides, keep, progress) as target:
         last_step = partial(afterwards, target) if afterwards else None
-        return on(target, chosen, options, progress, earlier, afterwards=last_step)  # runs the experiments
+        return run_experiments(target, chosen, options, progress, earlier, afterwards=last_step)  # runs the experiments
 
 
 def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
     """Raise PlatformError for the first experiment that a local platform cannot run."""
-    if refused := resolver.in_place("local", chosen):
+    if refused := resolver.refusals_by_platform_kind("local", chosen):
         first, why = next(iter(refused.items()))
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
 
@@ -91,9 +91,9 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
     progress(f"adding {' and '.join(results)} to the report")
     suite_results.move_into(first, results)
     publish(first, earlier)
-    brought_back(0, repeats, replace(earlier, baseline=None))
+    finish_downloaded_run(0, repeats, replace(earlier, baseline=None))
     print_table(first)
-    run_folder.conclude(first)
+    run_folder.write_and_print_report(first)
     return decide(first).code
 
 

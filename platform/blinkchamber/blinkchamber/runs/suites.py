@@ -18,9 +18,9 @@ import pytest
 
 from blinkchamber.locations import SUITES
 from chaosblink.platforms import TARGET
-from chaosblink.pytest_plugin import UNDER_WAY
+from chaosblink.pytest_plugin import ENCLOSING_RUN
 from chaosblink.recording import own_tests
-from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.system.locations import ROOT
 
@@ -34,7 +34,7 @@ _FAILOVER = {
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py", *_FAILOVER)
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""
 SESSION = pytest.StashKey[Any]()
-"""The current run. The engine's plugin, which must work without this package, reads `UNDER_WAY`."""
+"""The current run. The engine's plugin, which must work without this package, reads `ENCLOSING_RUN`."""
 INTERRUPTED = 130
 
 
@@ -49,7 +49,7 @@ class _Run:
         """Called by pytest before it collects anything."""
         if self._session:
             config.stash[SESSION] = self._session
-            vars(config)[UNDER_WAY] = self._session
+            vars(config)[ENCLOSING_RUN] = self._session
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Note whether it was Ctrl-C: pytest also calls this for `pytest.exit`, and has exit code 2 for both."""
@@ -76,7 +76,7 @@ def own() -> list[Path]:
 
 def try_own(session: object) -> int:
     """Run our tests of failovers and the users' own on the current run's rounds; return 0 unless one failed."""
-    if PYTEST in os.environ:  # the pytest that started this run chooses the tests
+    if PYTEST_PID_VARIABLE in os.environ:  # the pytest that started this run chooses the tests
         return 0
     files = [*_failover_files(session), *own()]
     if not files:

@@ -19,49 +19,49 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import kind_of, store_of
+from chaosblink.history import client_kind_of, store_of
 from chaosblink.platforms import Target
-from chaosblink.runs import ledger, rates, scratch
+from chaosblink.runs import rates, scratch, scratch_ledger
 from chaosblink.system.interrupts import undisturbed
 
 TRIES = 3
 """The operations of each path. More could lock a user out, if the password is wrong."""
 
 
-def failing(target: Target, progress: Callable[[str], None]) -> list[str]:
+def failing_paths(target: Target, progress: Callable[[str], None]) -> list[str]:
     """Return the paths with new connections on which most operations fail or time out."""
-    with clients(target, progress) as spec:
+    with temporary_clients(target, progress) as spec:
         return [path.path for path in spec.paths if not asyncio.run(is_served(spec, path))]
 
 
 @contextmanager
-def clients(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
+def temporary_clients(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
     """Yield the settings of clients that work outside a round, and remove their data and sessions afterwards."""
     with tempfile.TemporaryDirectory() as folder:
         spec = workload.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
-        spec = replace(spec, paths=connecting(spec))
-        ledger.add(target, spec)  # so that a later run removes the data if this one is killed
+        spec = replace(spec, paths=connecting_paths(spec))
+        scratch_ledger.add_notes(target, spec)  # so that a later run removes the data if this one is killed
         try:
             yield spec
         finally:
             with undisturbed():
-                left = scratch.remove(target, [spec])
+                left = scratch.remove_data(target, [spec])
             for line in left:
-                progress(f"could not remove {line}; {scratch.NEXT_STEP}")
+                progress(f"could not remove {line}; {scratch.RETRY_ADVICE}")
 
 
-def connecting(spec: Spec) -> list[PathSpec]:
+def connecting_paths(spec: Spec) -> list[PathSpec]:
     """Return the login, the path with new connections of each kind of store, and the user's own paths."""
     # A store with several replica sets has the names `KIND-1`, `KIND-2` and so on. The first stands for all.
     kinds = dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec))
     to_stores = [path for kind in kinds for path in workload.focus_paths(kind, 1)]
-    fresh = [path for path in to_stores if kind_of(path.path) == "fresh"]
+    fresh = [path for path in to_stores if client_kind_of(path.path) == "fresh"]
     return [*workload.login_paths(spec), *workload.allowed(spec, fresh), *workload.own_paths(spec)]
 
 
-def name(path: PathSpec) -> str:
+def rate_name(path: PathSpec) -> str:
     """Return the name under which a path's rate is stored."""
-    return rates.for_all_sets(path.path) if stores.is_store(store_of(path.path)) else path.path
+    return rates.without_set_number(path.path) if stores.is_store(store_of(path.path)) else path.path
 
 
 async def is_served(spec: Spec, path: PathSpec) -> bool:

@@ -5,7 +5,7 @@ The victim is the server that the fault hits. The bound is the longest outage th
 The Chaos Toolkit injects and undoes the fault, but only the run sees the clients. The two talk through files:
 
 1. After the injection, the experiment's probe `clients_are_served` creates the marker file `awaited(HOLD)`, and waits.
-2. The run calls `Hold.tend` again and again, which looks at the clients.
+2. The run calls `FaultHold.tend` again and again, which looks at the clients.
 3. When the fault may end, `tend` writes the file HOLD. The probe returns, and the toolkit undoes the fault.
 """
 
@@ -25,14 +25,14 @@ from chaosblink.platforms.file.method_settings import BOUNDS_HELD
 from chaosblink.recording import round_folder
 from chaosblink.recording.files import HOLD, TIMELINE
 from chaosblink.runs import for_pytest
-from chaosblink.runs.watch import LOOK_EVERY_S, Watch
+from chaosblink.runs.service_monitor import LOOK_EVERY_S, ServiceMonitor
 
 
-class Hold:
+class FaultHold:
     """Keeps one round's fault in place until it may end. Its times are ns of the monotonic clock."""
 
     def __init__(
-        self, folder: Path, watch: Watch, bound_s: float, slowest_ms: float, patience_s: int | None = None
+        self, folder: Path, watch: ServiceMonitor, bound_s: float, slowest_ms: float, patience_s: int | None = None
     ) -> None:
         """Prepare for the round in `folder`, whose promises allow an outage of `bound_s`.
 
@@ -53,7 +53,7 @@ class Hold:
         self._next_look = 0
         self.ended = 0
         """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
-        for_pytest.announce(folder)  # a test's `with chaos.during(...)` block may be waiting for this round
+        for_pytest.announce_round(folder)  # a test's `with chaos.during(...)` block may be waiting for this round
 
     def tend(self, giving_up: Callable[[], object] = lambda: None) -> list[str]:
         """Look at the clients once, and let the fault end if it is time.
@@ -71,7 +71,7 @@ class Hold:
         unserved = self._watch.unserved(self._asked_at, self._victims)
         if unserved and now < self._deadline:
             return []
-        if for_pytest.keeps_fault(unserved):  # a test's `with chaos.during(...)` block is still running
+        if for_pytest.block_needs_fault(unserved):  # a test's `with chaos.during(...)` block is still running
             return []
         if unserved:
             giving_up()
@@ -110,7 +110,7 @@ def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collectio
     return max((each.bound / 1000 for each in promised if counts(each.checker) and each.bound), default=0)
 
 
-def timed_from_its_end(run: Path, experiment: str) -> bool:
+def is_timed_from_fault_end(run: Path, experiment: str) -> bool:
     """Return whether a promise about this experiment measures its time from the end of the fault."""
     return any(
         checker(promise.checker).kind is Kind.RECOVERY or promise.arguments.get("since") == "heal"

@@ -5,8 +5,8 @@ is "unseen", and its promises become unknown rather than broken. The record abou
 the `errors` that our clients now get, the new leader (`moved_to`), or the `retired` servers.
 
 The platform file lists the user's servers and our accounts. A store's *service* is the address through which clients
-reach its leader. The round of `chaosblink watch` calls `look` after the maintenance, and the other functions when it
-reads what each server holds.
+reach its leader. The round of `chaosblink watch` calls `find_unseen_stores` after the maintenance, and the other
+functions when it reads what each server holds.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from chaosblink.components.questions import Answer
 from chaosblink.components.server import Server
 from chaosblink.discovery.members import compare_members, discovery_of
 from chaosblink.history import MAINTENANCE, FinalRead, Operation, store_of
-from chaosblink.instances import ENDPOINT, Instance, PlatformError
+from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file.place_keys import UNLISTED
@@ -39,7 +39,7 @@ _NEW_SECRET_WITHIN_S = 5.0
 """Seconds for which a refusal must last, because an agent may be about to replace the secret's file."""
 
 
-def look(target: Target) -> dict[str, Unseen]:
+def find_unseen_stores(target: Target) -> dict[str, Unseen]:
     """Return the record of each unseen store, by its component."""
     by_store: dict[str, Unseen] = {}
 
@@ -48,7 +48,7 @@ def look(target: Target) -> dict[str, Unseen]:
         assert isinstance(target, FileTarget)
         spec = workload.clients(target, MAINTENANCE, target.state, [])
         all_stores = [stores.of(spec, name) for name in stores.written_to(spec)]
-        by_store = {store.server.name: unseen for store in all_stores if (unseen := _of_store(target, store))}
+        by_store = {store.server.name: unseen for store in all_stores if (unseen := _why_unseen(target, store))}
         is_locked_out = any("errors" in unseen for unseen in by_store.values())
         return not is_locked_out
 
@@ -58,11 +58,11 @@ def look(target: Target) -> dict[str, Unseen]:
     return by_store
 
 
-def _of_store(target: FileTarget, store: Store) -> Unseen | None:
+def _why_unseen(target: FileTarget, store: Store) -> Unseen | None:
     """Return why a store is unseen; None if the platform file still fits it."""
     errors = ""
     try:
-        if not store.service.has(ENDPOINT) and (moved := store.unlisted_leader()):
+        if not store.service.has(MANAGED_ENDPOINT) and (moved := store.unlisted_leader()):
             why = (
                 f"the service of {store.server.title} has moved to {moved.name}, which the platform file does not list"
             )
@@ -77,15 +77,15 @@ def _of_store(target: FileTarget, store: Store) -> Unseen | None:
     answers_by_group = {servers: servers.answers() for servers in groups}
     for answers in answers_by_group.values():
         errors += "".join(f"\n{answer.trouble}" for answer in answers.values())
-    if locked_out := _locked_out(target, store, errors):
+    if locked_out := _lockout_record(target, store, errors):
         return locked_out
     for servers, answers in answers_by_group.items():
-        if replaced := _replaced(target, servers, answers):
+        if replaced := _replacement_record(target, servers, answers):
             return replaced
     return None
 
 
-def _locked_out(target: Target, store: Store, errors: str) -> Unseen | None:
+def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
     """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
     wrong_password = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
     if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong_password):
@@ -104,7 +104,7 @@ def _locked_out(target: Target, store: Store, errors: str) -> Unseen | None:
     return None
 
 
-def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> Unseen | None:
+def _replacement_record(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> Unseen | None:
     """Return a record if the maintenance has replaced the servers that are out of service with unlisted ones."""
     if in_cluster(target):  # there, the file selects pods by their labels, and so finds new ones
         return None
@@ -128,12 +128,12 @@ def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answe
     return {"why": why, "retired": retired}
 
 
-def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
+def unlisted_member_warnings(target: Target, unseen: Collection[str]) -> Iterator[str]:
     """Yield a line for each kind of server that has more members than the platform file counts, unless it is unseen."""
     if not isinstance(target, FileTarget):
         return
     for kind, entry in target.parts.items():
-        can_list_members = discovery_of(kind) and entry.place != ENDPOINT
+        can_list_members = discovery_of(kind) and entry.place != MANAGED_ENDPOINT
         if not can_list_members or components.store_for(kind) in unseen:
             continue
         servers = components.of(target, kind)
@@ -145,7 +145,7 @@ def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
             yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 
 
-def to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instance]:
+def servers_to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instance]:
     """Return the servers that must have the writes: for a store that has moved, only its new leader."""
     moved = {name: Instance(**each["moved_to"]) for name, each in unseen.items() if "moved_to" in each}
     retired = {name for each in unseen.values() for name in each.get("retired", ())}
@@ -153,7 +153,7 @@ def to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instan
     return [*remaining, *moved.values()]
 
 
-def doubted(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
+def incomplete_if_inconclusive(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
     """Mark the final read of an unseen store as incomplete, if a write that is missing from it would prove no loss.
 
     `earlier` are the writes from before the maintenance.

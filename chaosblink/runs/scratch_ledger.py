@@ -19,12 +19,12 @@ from chaosblink.platforms import Target
 from chaosblink.system.redaction import redacted_values
 
 FOLDER = "scratch"
-PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh", "endpoint")
+LOCATION_KEYS = ("namespace", "selector", "containers", "machines", "processes", "ssh", "endpoint")
 """The keys of a platform file's entry that decide which servers have the data. Accounts and bounds may change."""
 
 
 @dataclass(frozen=True, slots=True)
-class Note:
+class ScratchNote:
     """A note that one client process has written test data to one store."""
 
     store: str
@@ -44,7 +44,7 @@ class Note:
     def place_keys(self) -> tuple[str, ...]:
         """The keys of the store's entry that decide where the data is."""
         store_class = stores.kind(self.kind) or stores.Store  # its plug-in may have been uninstalled
-        return (*PLACE, *store_class.place_keys)
+        return (*LOCATION_KEYS, *store_class.place_keys)
 
     def is_on(self, target: Target) -> bool:
         """Return whether the target's file describes the place of this data."""
@@ -53,21 +53,21 @@ class Note:
         return all(entry_then.get(key) == entry_now.get(key) for key in self.place_keys)
 
 
-def notes_of(target: Target, spec: Spec) -> list[Note]:
+def notes_for_clients(target: Target, spec: Spec) -> list[ScratchNote]:
     """Return a note for each store that the clients in `spec` write to, unless its entry sets `data_may_stay`."""
     paths = [each.path for each in spec.paths]
-    notes = [Note(store, spec.run, paths, redacted_values(target.settings)) for store in stores.written_to(spec)]
+    notes = [ScratchNote(store, spec.run, paths, redacted_values(target.settings)) for store in stores.written_to(spec)]
     return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
 
 
-def add(target: Target, spec: Spec, only: str = "") -> None:
+def add_notes(target: Target, spec: Spec, only: str = "") -> None:
     """Note that these clients are about to write to every store, or `only` to one."""
-    for note in notes_of(target, spec):
+    for note in notes_for_clients(target, spec):
         if not only or note.store == only:
             _write(_file(target, note), note)
 
 
-def _write(file: Path, note: Note) -> None:
+def _write(file: Path, note: ScratchNote) -> None:
     """Write a note completely or not at all, even if the node crashes."""
     file.parent.mkdir(exist_ok=True)
     with file.with_suffix(".part").open("w", encoding="utf-8") as part:
@@ -77,16 +77,18 @@ def _write(file: Path, note: Note) -> None:
     file.with_suffix(".part").replace(file)
 
 
-def strike(target: Target, note: Note) -> None:
+def delete_note(target: Target, note: ScratchNote) -> None:
     """Delete the note about data that was removed."""
     _file(target, note).unlink(missing_ok=True)
 
 
-def read(state: Path) -> list[Note]:
+def read_notes(state: Path) -> list[ScratchNote]:
     """Return a note for all data that may still exist. `state` is the folder in which we keep a platform's state."""
-    return [Note(**json.loads(file.read_text(encoding="utf-8"))) for file in sorted((state / FOLDER).glob("*.json"))]
+    return [
+        ScratchNote(**json.loads(file.read_text(encoding="utf-8"))) for file in sorted((state / FOLDER).glob("*.json"))
+    ]
 
 
-def _file(target: Target, note: Note) -> Path:
+def _file(target: Target, note: ScratchNote) -> Path:
     digest = hashlib.sha256(f"{note.store} {note.run}".encode()).hexdigest()
     return target.state / FOLDER / f"{digest[:16]}.json"

@@ -15,10 +15,10 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink.history import UNANSWERED, Tail
+from chaosblink.history import UNANSWERED_REASON, Tail
 from chaosblink.recording.clients import STOCK_PAUSE_MS
 from chaosblink.recording.files import APPLICATIONS, ARRIVALS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
-from chaosblink.runs.own_trouble import with_room
+from chaosblink.runs.own_trouble import retry_if_disk_full
 
 _TIME_KEYS = {
     OWN_REQUESTS: ("due", "end"),
@@ -52,7 +52,7 @@ class _Line(NamedTuple):
     text: str
 
 
-def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
+def copy_into_rounds(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
     """Copy the streams' lines into each round's folder, from the previous recovery up to the next fault.
 
     `spans` has the rounds by their folders, and the last one lasts until `ended`. The calm between two faults belongs
@@ -63,7 +63,7 @@ def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
     for name, (start_key, end_key) in _TIME_KEYS.items():
         if not (streams / name).exists():
             continue
-        lines = sorted(_as_lines(lines_of(streams / name), start_key, end_key), key=_by_start)
+        lines = sorted(_as_lines(read_json_lines(streams / name), start_key, end_key), key=_by_start)
         for (folder, span), next_fault in zip(spans.items(), next_faults, strict=True):
             cut = span.ended or next_fault
             first = bisect_left(lines, span.recovered_before, key=_by_start)
@@ -71,23 +71,23 @@ def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
             begun_in_round = lines[first:last]
             chosen = [line for line in begun_in_round if line.end < cut]
             if name == APPLICATIONS:
-                chosen += _hanging(begun_in_round, cut)
+                chosen += _hanging_writes(begun_in_round, cut)
             name_in_round = HISTORY if name == OWN_REQUESTS else name  # a user's locustfile is judged like our clients
             _merge(folder / name_in_round, chosen, start_key)
 
 
-def add_to(file: Path, added: Iterable[dict[str, Any]]) -> None:
+def merge_into(file: Path, added: Iterable[dict[str, Any]]) -> None:
     """Sort further lines into a round's history or timeline."""
     start_key, _ = _TIME_KEYS[file.name]
     _merge(file, _as_lines(added, start_key, start_key), start_key)
 
 
-def lines_of(file: Path) -> Iterator[dict[str, Any]]:
+def read_json_lines(file: Path) -> Iterator[dict[str, Any]]:
     """Yield the complete lines of a recording, which may still be growing."""
     return Tail(file, from_start=True).new_lines()
 
 
-def _hanging(writes: Iterable[_Line], cut: int) -> Iterator[_Line]:
+def _hanging_writes(writes: Iterable[_Line], cut: int) -> Iterator[_Line]:
     """Yield the writes that hang at the `cut` (ns), as if they had ended there without an answer.
 
     If we dropped them, a hanging client would seem to have sent nothing.
@@ -95,14 +95,14 @@ def _hanging(writes: Iterable[_Line], cut: int) -> Iterator[_Line]:
     for write in writes:
         hangs_from = write.start + STOCK_PAUSE_MS * 1e6
         if hangs_from < cut <= write.end:
-            unanswered = json.loads(write.text) | {"end": cut, "outcome": "unknown", "reason": UNANSWERED}
+            unanswered = json.loads(write.text) | {"end": cut, "outcome": "unknown", "reason": UNANSWERED_REASON}
             yield _Line(write.start, cut, _text(unanswered))
 
 
 def _merge(file: Path, added: Iterable[_Line], start_key: str) -> None:
     """Add lines to a recording, and keep it sorted by their starts."""
-    together = sorted([*_as_lines(lines_of(file), start_key, start_key), *added], key=_by_start)
-    with_room(file.parent, partial(_write, file, together))
+    together = sorted([*_as_lines(read_json_lines(file), start_key, start_key), *added], key=_by_start)
+    retry_if_disk_full(file.parent, partial(_write, file, together))
 
 
 def _write(file: Path, lines: list[_Line]) -> None:

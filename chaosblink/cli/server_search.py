@@ -40,12 +40,12 @@ class _Survey:
     """The engines that answer."""
 
 
-def described(where: dict[str, str]) -> str:
+def describe_only_candidate(where: dict[str, str]) -> str:
     """Return the file for the only servers in containers; otherwise PlatformError with the command for each choice.
 
     We never contact a cluster that the user has not named, so the kubeconfig's contexts are only offered as choices.
     """
-    survey = _in_containers(where)
+    survey = _survey_containers(where)
     choices = survey.choices
     try:
         contexts = None if where else kubeconfig.contexts()  # options for containers rule out a cluster
@@ -77,7 +77,7 @@ def _no_cluster(contexts: list[str] | None) -> str:
     return "there is no kubeconfig" if contexts is None else "the kubeconfig has no context"
 
 
-def _in_containers(where: dict[str, str]) -> _Survey:
+def _survey_containers(where: dict[str, str]) -> _Survey:
     """Ask the engine that the user has named, or else each one that answers."""
     survey = _Survey()
     seen_ids = set()

@@ -26,22 +26,26 @@ from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.waiting import Timeout, until
 
-MISTAKES = "certificate|wrong version number|HTTPS server|not understood|no new writes|\\b([2-9]|\\d\\d) servers lead"
+_MISCONFIGURED = (
+    "certificate|wrong version number|HTTPS server|not understood|no new writes|\\b([2-9]|\\d\\d) servers lead"
+)
 """Matches troubles that waiting does not cure, such as wrong TLS settings or `2 servers lead`."""
 NOT_STARTED = r"Connection refused|Connect call failed|(?<![\w-])sealed(?![\w-])"
 """Matches a server that is down or sealed. That is permanent too, except in a cluster, where a pod may be starting."""
-CONFIRMED_S = 2.0
+PERMANENT_AFTER_S = 2.0
 """The seconds after which we stop waiting if a trouble is permanent."""
 _IP_ADDRESS = r"[\d.]*|.*:.*"
 """Matches an IPv4 or IPv6 address, or an empty name."""
 
 
-def troubles(target: FileTarget, kind: str, within: float) -> list[str]:
+def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
     """Return what keeps the servers from being redundant. Wait `within` seconds for troubles that may pass."""
     servers = components.of(target, kind)
     began = time.monotonic()
     troubles_with_a_remedy = servers.advice().remedies  # the user must act, so they are permanent
-    permanent_pattern = "|".join([MISTAKES, *troubles_with_a_remedy, *([] if in_cluster(target) else [NOT_STARTED])])
+    permanent_pattern = "|".join(
+        [_MISCONFIGURED, *troubles_with_a_remedy, *([] if in_cluster(target) else [NOT_STARTED])]
+    )
     current: list[str] = []
 
     def is_permanent(trouble: str) -> bool:
@@ -54,7 +58,7 @@ def troubles(target: FileTarget, kind: str, within: float) -> list[str]:
         current = servers.troubles()
         if not current:
             return True
-        return any(map(is_permanent, current)) and time.monotonic() - began >= CONFIRMED_S
+        return any(map(is_permanent, current)) and time.monotonic() - began >= PERMANENT_AFTER_S
 
     with suppress(Timeout):
         until(decided, within, f"{kind} is steady", every=1.0)
@@ -62,7 +66,7 @@ def troubles(target: FileTarget, kind: str, within: float) -> list[str]:
     return servers.troubles()  # one slow answer may have used up the whole wait, so ask once more
 
 
-def unsupported(target: FileTarget, kind: str) -> list[str]:
+def unsupported_mode_problems(target: FileTarget, kind: str) -> list[str]:
     """Return a line if the servers run in a mode that cannot be tested; other checks deal with silent servers."""
     servers = components.of(target, kind)
     with suppress(Exception):  # client libraries raise their own types
@@ -71,7 +75,7 @@ def unsupported(target: FileTarget, kind: str) -> list[str]:
     return []
 
 
-def of_addresses(target: FileTarget, kind: str) -> Iterator[str]:
+def address_problems(target: FileTarget, kind: str) -> Iterator[str]:
     """Yield a line for servers that the file does not tell apart, and for a service that dies with one server."""
     if not isinstance(target, HostsTarget) or target.parts.managed:
         return
@@ -123,7 +127,7 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
     return (host in own_names or both_are_loopback) and port in {instance.port, *host_ports}
 
 
-def of_members(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
+def membership_problems_and_warnings(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
     """Return problems and warnings, if the servers know other members or voters than the file names."""
     servers = components.of(target, kind)
     members = Members()

@@ -28,13 +28,13 @@ from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_N
 from chaosblink.recording.clients import Client, as_operation, gathered
 from chaosblink.waiting import Timeout, until
 
-MARGIN = 0.5
+TOLERANCE_SHARE = 0.5
 """The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
 LOOK_EVERY_S = 0.5
 """Seconds between two looks at the clients."""
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
-KEPT_NS = 18 * LONGEST_NS
+KEEP_OPERATIONS_NS = 18 * LONGEST_NS
 """Operations after the fault are forgotten at this age, so that a long round needs little time and memory."""
 
 
@@ -42,7 +42,7 @@ class FailedBaseline(PlatformError):
     """The platform was not in normal service before a fault, so none was injected."""
 
 
-class Watch:
+class ServiceMonitor:
     """One round's clients, judged by the same rules as their recording will be."""
 
     def __init__(self, probes: list[Path], stock: Path, load: Path) -> None:
@@ -88,11 +88,15 @@ class Watch:
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
         clients, now = self.clients(), time.monotonic_ns()
-        without_window = [why for client in clients if (why := _lacks_a_window(client, self._recovery_from, now))]
+        without_window = [why for client in clients if (why := _why_not_served(client, self._recovery_from, now))]
         if without_window or not self._fault_begun or not latency:
             return without_window
         calm = service.calm_since(clients, self._recovery_from)
-        return [str(fact) for client in clients if (fact := service.abnormal(client, self._fault_begun, calm, MARGIN))]
+        return [
+            str(fact)
+            for client in clients
+            if (fact := service.abnormal(client, self._fault_begun, calm, TOLERANCE_SHARE))
+        ]
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
@@ -105,11 +109,11 @@ class Watch:
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
         """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""
         clients, now = self.clients(), time.monotonic_ns()
-        return [why for client in clients if (why := _lacks_a_window(_discounting(victims, client), since, now))]
+        return [why for client in clients if (why := _why_not_served(_without_acks_by(victims, client), since, now))]
 
     def clients(self) -> list[Client]:
         """Read the new operations, and return every client that is waited for."""
-        too_old = time.monotonic_ns() - KEPT_NS if self._fault_begun else 0
+        too_old = time.monotonic_ns() - KEEP_OPERATIONS_NS if self._fault_begun else 0
 
         def needed(op: Operation) -> bool:
             is_before_fault = op.end <= self._fault_begun  # these show what is normal
@@ -118,7 +122,7 @@ class Watch:
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
         stock = (Operation(**line) for line in self._stock_file.new_lines())
         load = (as_operation(next(self._numbers), line) for line in self._load_file.new_lines())
-        # A prober's named requests are all kept: `_lacks_a_window` needs the last of each name, however old it is.
+        # A prober's named requests are all kept: `_why_not_served` needs the last of each name, however old it is.
         self._probes = [op for op in chain(self._probes, probes) if op.request or needed(op)]
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
@@ -126,7 +130,7 @@ class Watch:
         return [client for client in clients if _component(client) not in self._ignored]
 
 
-def remaining_troubles(troubles: Callable[[], list[str]], within: float) -> list[str]:
+def wait_until_no_troubles(troubles: Callable[[], list[str]], within: float) -> list[str]:
     """Wait until `troubles` returns none, and return those that remain after `within` seconds."""
     with suppress(Timeout):
         until(lambda: not troubles(), within, "service is normal", every=LOOK_EVERY_S)
@@ -139,7 +143,7 @@ def _component(client: Client) -> str:
     return store_of(client.path).partition("-")[0]
 
 
-def _discounting(victims: Collection[str], client: Client) -> Client:
+def _without_acks_by(victims: Collection[str], client: Client) -> Client:
     """Mark the writes that a victim acknowledged as bad. A leader that is cut off may still acknowledge writes."""
 
     def judged(op: Operation) -> Operation:
@@ -149,7 +153,7 @@ def _discounting(victims: Collection[str], client: Client) -> Client:
     return replace(client, operations=[judged(op) for op in client.operations])
 
 
-def _lacks_a_window(client: Client, since: int, now: int) -> str:
+def _why_not_served(client: Client, since: int, now: int) -> str:
     """Return why a client has had no full window of good operations since `since`; empty if it has had one."""
     operations = [op for op in client.operations if op.start > since]
     longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms

@@ -4,8 +4,9 @@ They are the observer of the servers' roles, the login prober, the stock clients
 own pools and retries) and Locust. They span rounds so that the time between two rounds is watched too. They write into
 one folder, and at the end `stream_sharing` gives each round its part. A round is one injection of the fault.
 
-A `Watch` follows the recordings and says whether service is normal. The `Lookout` notices our own trouble: a recorder
-that has died, or a full disk. A path is one client's route to a server. All times are ns of the monotonic clock.
+A `ServiceMonitor` follows the recordings and says whether service is normal. The `RecorderWatchdog` notices our own
+trouble: a recorder that has died, or a full disk. A path is one client's route to a server. All times are ns of the
+monotonic clock.
 """
 
 from __future__ import annotations
@@ -31,25 +32,25 @@ from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, Target
 from chaosblink.recording.files import APPLICATIONS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
 from chaosblink.recording.stock_writes import looked_for
-from chaosblink.runs import ledger, specs
+from chaosblink.runs import scratch_ledger, specs
 from chaosblink.runs.headroom import Headroom
-from chaosblink.runs.own_trouble import Lookout
-from chaosblink.runs.rates import HALF, Rates, of_run
-from chaosblink.runs.stream_sharing import RoundSpan, add_to, lines_of, share_out
-from chaosblink.runs.watch import FailedBaseline, Watch, remaining_troubles
+from chaosblink.runs.own_trouble import RecorderWatchdog
+from chaosblink.runs.rates import HALF_PACE, Rates, recorded_rates
+from chaosblink.runs.round_slicing import RoundSpan, copy_into_rounds, merge_into, read_json_lines
+from chaosblink.runs.service_monitor import FailedBaseline, ServiceMonitor, wait_until_no_troubles
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import until
 
-STARTS_WITHIN = 60.0
+STARTS_WITHIN_S = 60.0
 """Seconds for a client's first operation: six times what the slowest needs on a kind cluster."""
-SETTLES_WITHIN = 60.0
+SETTLES_WITHIN_S = 60.0
 """Seconds for all clients to reach normal service; three windows of the slowest prober if that is longer."""
 LOCUSTFILE = "own_locustfile.py"
 """The name of the user's locustfile in a run's pod."""
 
 
-class Interlude:
+class LoginHandover:
     """The login prober of the last experiment, which goes on until the next experiment's has started."""
 
     def __init__(self) -> None:
@@ -72,17 +73,17 @@ class Interlude:
         prober.stop()
         if prober.died:
             return []
-        return [line for line in lines_of(self._history) if line["end"] >= self._since]
+        return [line for line in read_json_lines(self._history) if line["end"] >= self._since]
 
 
-class Streams:
+class BackgroundClients:
     """The clients that run through all rounds of an experiment. As a context manager, it starts and stops them.
 
     `book` is the file with the instances' current addresses, and `spec` is the clients' `Spec`.
     """
 
     spec: Spec | None = None
-    watch: Watch
+    watch: ServiceMonitor
     """Watches the operations since the last round ended."""
 
     def __init__(
@@ -90,7 +91,7 @@ class Streams:
         target: Target,
         run: Path,
         experiment: Experiment,
-        interlude: Interlude | None = None,
+        interlude: LoginHandover | None = None,
         rates: Rates | None = None,
     ) -> None:
         self._target = target
@@ -107,7 +108,7 @@ class Streams:
         """The folder of the round in which one of our recorders died, or our disk was full."""
         self._round_begins = 0
         """When the recording of the current round began (ns)."""
-        self._last_watch: Watch | None = None
+        self._last_watch: ServiceMonitor | None = None
         """The last round's watch, if that round ended in normal service."""
         self._logins_before: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
@@ -117,26 +118,26 @@ class Streams:
         """The stock clients' writes since the last round's recording began."""
         self._earlier_ids: set[str] = set()
         """The ids of their writes before that. A round's reads leave these out, or they would grow with each round."""
-        self.rates = rates or of_run(run)
+        self.rates = rates or recorded_rates(run)
         self.with_logins = False
-        self.lookout = Lookout(run)
+        self.lookout = RecorderWatchdog(run)
 
-    def __enter__(self) -> Streams:
+    def __enter__(self) -> BackgroundClients:
         self._folder.mkdir(parents=True)
         with ExitStack() as started:
             started.enter_context(self.lookout.watching_disk())
-            self.book = started.enter_context(specs.address_book(self._target, self._folder))
+            self.book = started.enter_context(specs.updating_address_book(self._target, self._folder))
             name = "-".join((self._run.name, *self._folder.parts[-2:], "logins"))
             spec = workload.clients(self._target, name, self._folder, [], self.book)
             self.spec = replace(spec, paths=self.rates.applied(workload.login_paths(spec)))
             self.with_logins = bool(self.spec.paths)
-            ledger.add(self._target, self.spec)
+            scratch_ledger.add_notes(self._target, self.spec)
             self._start_clients(started)
             self._running = started.pop_all()
         self.count_from_here()
         if self._logins_before:
             self._logins_before += [
-                line for line in lines_of(self._folder / HISTORY) if line["due"] < self._round_begins
+                line for line in read_json_lines(self._folder / HISTORY) if line["due"] < self._round_begins
             ]
         return self
 
@@ -149,20 +150,20 @@ class Streams:
             self._interlude.begin(self._logins, self._folder / HISTORY, ended)
             self._logins = None
         self._running.close()
-        share_out(self._folder, self._spans, ended)
+        copy_into_rounds(self._folder, self._spans, ended)
         if self._spans and self._logins_before:
             first_round, span = next(iter(self._spans.items()))
-            add_to(first_round / HISTORY, self._logins_before)
+            merge_into(first_round / HISTORY, self._logins_before)
             # Those logins began before the first round's timeline, and need the machine's samples too.
-            earlier = [line for line in lines_of(self._folder / TIMELINE) if line["at"] < span.recovered_before]
-            add_to(first_round / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
+            earlier = [line for line in read_json_lines(self._folder / TIMELINE) if line["at"] < span.recovered_before]
+            merge_into(first_round / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
 
     def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
         assert self.spec is not None
         slowest_s = max((path.interval_ms / 1000 for path in (*self.spec.paths, *paths)), default=0)
         # Normal service is judged by a window of FEWEST operations, and we allow for three of them.
-        return max(SETTLES_WITHIN, 3 * FEWEST * slowest_s)
+        return max(SETTLES_WITHIN_S, 3 * FEWEST * slowest_s)
 
     def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = lambda: False) -> list[str]:
         """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
@@ -177,7 +178,7 @@ class Streams:
                 return []  # ends the wait; the checks below raise any error
             return self.watch.troubles() or self._after_effects() or self._headroom.lacking(self.watch.clients())
 
-        unmet = remaining_troubles(troubles, within)
+        unmet = wait_until_no_troubles(troubles, within)
         for client in clients:
             client.check()
         self.lookout.check()
@@ -188,7 +189,7 @@ class Streams:
 
     def until_recovered(self) -> None:
         """Wait until the clients are in normal service, so that the last round's recording does not end in a hiccup."""
-        remaining_troubles(self._after_effects, self.settles_within([]))
+        wait_until_no_troubles(self._after_effects, self.settles_within([]))
 
     def _after_effects(self) -> list[str]:
         """Return how service has become worse again since the last round had recovered."""
@@ -236,7 +237,7 @@ class Streams:
         return looked_for(self._stock, reads), reads
 
     def _read_new_stock_writes(self) -> None:
-        """Read the stock clients' new operations, and keep those that `share_out` will give to the last round."""
+        """Read the stock clients' new operations, and keep those that belong to the last round."""
         since = max((span.recovered_before for span in self._spans.values()), default=0)
         self._stock += (Operation(**line) for line in self._stock_file.new_lines())
         self._earlier_ids.update(op.id for op in self._stock if op.start < since)
@@ -255,7 +256,7 @@ class Streams:
         """Begin the next round's recording."""
         probes = [self._folder / name for name in (HISTORY, OWN_REQUESTS)]
         self._round_begins = time.monotonic_ns()
-        self.watch = Watch(probes, self._folder / APPLICATIONS, self._folder / LOAD)
+        self.watch = ServiceMonitor(probes, self._folder / APPLICATIONS, self._folder / LOAD)
 
     def _stop_logins(self) -> None:
         if self._logins:
@@ -287,11 +288,11 @@ class Streams:
             def writes() -> bool:
                 return client.ended or (file.exists() and file.stat().st_size > 0)
 
-            until(writes, STARTS_WITHIN, f"{client.name} writes its first line", every=0.1)
+            until(writes, STARTS_WITHIN_S, f"{client.name} writes its first line", every=0.1)
             client.check()
 
         watched = [self._component, store_for(self._component)]
-        observer = specs.observer(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF))
+        observer = specs.observer_spec(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF_PACE))
         python = [sys.executable, "-m"]
         observer_file = str(observer.write(self._folder / "observer.json"))
         start("observer", [*python, "chaosblink.observer", observer_file], TIMELINE)
@@ -309,12 +310,12 @@ class Streams:
         if self.with_logins:
             command, env = self._locust()
             start("locust", command, LOAD, env)
-        if locustfile := own_locustfile():
+        if locustfile := users_locustfile():
             command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)
 
 
-def own_locustfile() -> Path | None:
+def users_locustfile() -> Path | None:
     """Return the locustfile that came with a platform file; None if there is none."""
     if DESCRIPTION not in os.environ:  # this variable names our copy of the platform file
         return None
