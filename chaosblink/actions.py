@@ -16,9 +16,9 @@ from chaosblink.activities import errors_fail_activity, holding_platform, inject
 from chaosblink.injection import ended_early, timed
 from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.driver import rollback
-from chaosblink.injection.injection import TTL_S
-from chaosblink.injection.staged import Staging, carry_through
-from chaosblink.injection.stages import check_successor, redundant_again, successor
+from chaosblink.injection.injection import DEFAULT_TTL_S
+from chaosblink.injection.staged import StagedPlan, inject_staged
+from chaosblink.injection.stages import check_successor, wait_for_successor, wait_until_redundant
 from chaosblink.platforms import open_target
 
 logger = logging.getLogger("chaostoolkit")
@@ -30,7 +30,7 @@ This does not limit our precision, because another process times the switchover,
 """
 
 
-def kill(victim: str, ttl: float = TTL_S, stays_down: bool = False) -> dict[str, Any]:
+def kill(victim: str, ttl: float = DEFAULT_TTL_S, stays_down: bool = False) -> dict[str, Any]:
     """Kill every process of the instance `victim` names (`postgresql/primary`, `redis/master@2`) with SIGKILL at once.
 
     Returns the effect: id, victims, t0 (time.monotonic_ns() at which the main process was seen gone) and the proof.
@@ -39,7 +39,7 @@ def kill(victim: str, ttl: float = TTL_S, stays_down: bool = False) -> dict[str,
     return inject_fault("kill", victim, ttl, stays_down=stays_down)
 
 
-def power_off(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def power_off(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Kill the instance `victim` names and drop all its packets until `revert`, so that no connection is reset."""
     return inject_fault("power-off", victim, ttl)
 
@@ -51,7 +51,7 @@ def staged(
     then: str = "revert",
     whom: str = "candidate",
     delay_s: float = 0.0,
-    ttl: float = TTL_S,
+    ttl: float = DEFAULT_TTL_S,
 ) -> dict[str, Any]:
     """Break the leader `victim` names, and act again `delay_s` after its failover reaches `stage`.
 
@@ -61,15 +61,15 @@ def staged(
     Returns the first fault's effect; fails if the stage is not reached within a minute, in a cluster within `ttl`.
     """
     with holding_platform() as target:
-        return carry_through(target, Staging(victim, fault, stage, then, whom, delay_s), ttl).report()
+        return inject_staged(target, StagedPlan(victim, fault, stage, then, whom, delay_s), ttl).report()
 
 
-def stop(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def stop(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Shut down the instance `victim` names cleanly and keep it down until `revert`, at most `ttl` seconds."""
     return inject_fault("stop", victim, ttl)
 
 
-def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any]:
+def switchover(victim: str, ttl: float = DEFAULT_TTL_S, times: int = 1) -> dict[str, Any]:
     """Make the leader `victim` names (`postgresql/primary`, `redis/master@2`) hand over; it stays up.
 
     Returns once another instance leads; fails if none does within half a minute. With `times`, repeat this as
@@ -81,14 +81,14 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
             check_successor(target, victim)
             effect = inject_fault("switchover", victim, ttl)
             old_leader = effect["victims"][0]
-            successor(target, victim, old_leader, every=SUCCESSOR_EVERY_S)  # waits until another server leads
+            wait_for_successor(target, victim, old_leader, every=SUCCESSOR_EVERY_S)  # waits until another server leads
             if number < times:
                 rollback(target)
-                redundant_again(target, victim)
+                wait_until_redundant(target, victim)
     return effect
 
 
-def failover(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def failover(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Run the `failover` command of the managed service `victim` names (`postgresql/primary`), or ask the user to.
 
     Returns once another server answers at its endpoint; fails if no effect shows within its `failover_within`.
@@ -96,18 +96,18 @@ def failover(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
     return inject_fault("failover", victim, ttl)
 
 
-def pause(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def pause(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Freeze every process of the instance `victim` names until `revert`, at most `ttl` seconds."""
     return inject_fault("pause", victim, ttl)
 
 
-def pause_briefly(victim: str, ttl: float = TTL_S, seconds: float = 2.0) -> dict[str, Any]:
+def pause_briefly(victim: str, ttl: float = DEFAULT_TTL_S, seconds: float = 2.0) -> dict[str, Any]:
     """Freeze every process of the instance `victim` names, and let it resume after `seconds` (0.1 to 60)."""
     with holding_platform() as target:
         return timed.pause_briefly(target, victim, ttl, seconds).report()
 
 
-def lag_then_kill(victim: str, ttl: float = TTL_S, seconds: float = 1.0) -> dict[str, Any]:
+def lag_then_kill(victim: str, ttl: float = DEFAULT_TTL_S, seconds: float = 1.0) -> dict[str, Any]:
     """Hold back what the leader `victim` sends to its followers, and kill it after `seconds` (0.1 to 60).
 
     It stays down until `revert`. Returns the kill's effect; fails without a kill if the lag cannot be proven.
@@ -118,7 +118,7 @@ def lag_then_kill(victim: str, ttl: float = TTL_S, seconds: float = 1.0) -> dict
 
 def isolate(
     victim: str,
-    ttl: float = TTL_S,
+    ttl: float = DEFAULT_TTL_S,
     inbound: bool = True,
     outbound: bool = True,
     clients: bool = True,
@@ -137,27 +137,27 @@ def isolate(
     return effect
 
 
-def slow_disk(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
+def slow_disk(victim: str, ttl: float = DEFAULT_TTL_S, ms: int = 100) -> dict[str, Any]:
     """Make every flush of `victim` take `ms` (1 to 5000) longer until `revert`."""
     return inject_fault("slow-disk", victim, ttl, ms=ms)
 
 
-def packet_loss(victim: str, ttl: float = TTL_S, percent: int = 10) -> dict[str, Any]:
+def packet_loss(victim: str, ttl: float = DEFAULT_TTL_S, percent: int = 10) -> dict[str, Any]:
     """Drop `percent` (1 to 99) of the packets to and from `victim` until `revert`."""
     return inject_fault("packet-loss", victim, ttl, percent=percent)
 
 
-def delay(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
+def delay(victim: str, ttl: float = DEFAULT_TTL_S, ms: int = 100) -> dict[str, Any]:
     """Delay every packet that `victim` sends by `ms` (1 to 2000) until `revert`."""
     return inject_fault("delay", victim, ttl, ms=ms)
 
 
-def full_disk(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def full_disk(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Fail every write of `victim` to its data files with ENOSPC until `revert`."""
     return inject_fault("full-disk", victim, ttl)
 
 
-def pod_delete(victim: str, ttl: float = TTL_S, force: bool = False) -> dict[str, Any]:
+def pod_delete(victim: str, ttl: float = DEFAULT_TTL_S, force: bool = False) -> dict[str, Any]:
     """Delete the pod of the instance `victim` names through the cluster's API; with `force` without a grace period.
 
     Its controller creates another pod.
@@ -165,12 +165,12 @@ def pod_delete(victim: str, ttl: float = TTL_S, force: bool = False) -> dict[str
     return inject_fault("pod-delete", victim, ttl, force=force)
 
 
-def rolling_restart(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def rolling_restart(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Have the cluster replace every pod of the workloads of `victim` (`redis/*`), one after the other, and wait."""
     return inject_fault("rolling-restart", victim, ttl)
 
 
-def drain(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+def drain(victim: str, ttl: float = DEFAULT_TTL_S) -> dict[str, Any]:
     """Cordon the node of the instance `victim` names and evict the platform's pods there, until `revert`.
 
     Disruption budgets are respected. `vault/* without pgpool/*, edge/*`: a node of a Vault server that has neither.
@@ -185,7 +185,7 @@ def revert(victim: str = "") -> list[str]:
     """
     with errors_fail_activity():
         target = open_target()
-        ended_early.record(target, victim)  # notes the faults that have ended before this undo
+        ended_early.record_lapsed_faults(target, victim)  # notes the faults that have ended before this undo
         done = rollback(target, victim)
     if not victim:
         release_platform()

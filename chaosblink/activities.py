@@ -18,7 +18,7 @@ from chaoslib.exceptions import ActivityFailed
 from chaosblink import components
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.recording import run_facts
 from chaosblink.waiting import Timeout
 
@@ -45,7 +45,7 @@ def holding_platform() -> Iterator[Target]:
     with errors_fail_activity():
         target = open_target()
         with _mutex:
-            _platform_lock.enter_context(holding(target))
+            _platform_lock.enter_context(exclusive_use(target))
         yield target
 
 

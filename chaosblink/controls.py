@@ -28,11 +28,11 @@ from chaosblink import components
 from chaosblink.experiments import methods
 from chaosblink.experiments.experiment_environment import EXTRACTED_SECRETS_GROUP
 from chaosblink.history import NOTHING_DONE_PREFIX
-from chaosblink.injection import arguments
+from chaosblink.injection import step_checks
 from chaosblink.injection.driver import rollback
-from chaosblink.injection.journal import GO, awaited, mark
+from chaosblink.injection.round_timeline import GO_VARIABLE, add_event, waiting_file_for
 from chaosblink.platforms import PlatformError, in_cluster, open_target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.system.environment import SECRETS
 from chaosblink.waiting import Timeout, until
 
@@ -107,22 +107,24 @@ def before_experiment_control(
     try:
         methods.add_steps_in_place(context, {})
         secret_names = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
-        arguments.prepare(context, configuration or {}, secret_names)  # checks the arguments of our own steps
+        step_checks.check_and_convert_steps(
+            context, configuration or {}, secret_names
+        )  # checks the arguments of our own steps
         target = open_target()
         if in_cluster(target):
             os.environ["KUBERNETES_CONTEXT"] = target.api.cluster  # chaosk8s would use the current context instead
-        _platform_lock.enter_context(holding(target))
+        _platform_lock.enter_context(exclusive_use(target))
         _holds_platform.set()
         for line in rollback(target):
             logger.warning(f"left by an earlier run: {line}")
     except PlatformError as error:
         raise InterruptExecution(str(error)) from None
-    mark("mark", {"text": f"experiment begins: {context['title']}"})
+    add_event("mark", {"text": f"experiment begins: {context['title']}"})
 
 
 def after_experiment_control(context: Experiment, state: Any = None, **_: Any) -> None:
     """Mark the end and undo what is still open, however the experiment ended; no secret stays in its journal."""
-    mark("mark", {"text": f"experiment ends: {context['title']}: {(state or {}).get('status', 'unknown')}"})
+    add_event("mark", {"text": f"experiment ends: {context['title']}: {(state or {}).get('status', 'unknown')}"})
     if state:
         state.update(_redacted(state))
     if not _holds_platform.is_set():
@@ -149,9 +151,9 @@ def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None =
 
 def before_method_control(**_: Any) -> None:
     """Wait, in a round, until its clients are ready; from now on an unmet steady state is a deviation."""
-    go = os.environ.get(GO)
+    go = os.environ.get(GO_VARIABLE)
     if go:
-        awaited(Path(go)).touch()  # tells the round that the steady state holds, and that we are waiting
+        waiting_file_for(Path(go)).touch()  # tells the round that the steady state holds, and that we are waiting
 
         def may_begin() -> bool:
             _interrupt_after_sigterm()
@@ -172,7 +174,7 @@ def before_rollback_control(**_: Any) -> None:
 def before_activity_control(context: Activity, **_: Any) -> None:
     """Mark the start of a probe or action, or skip it if the experiment was told to end."""
     _interrupt_after_sigterm()
-    mark("mark", {"text": f"{context['type']} begins: {context['name']}", context["type"]: context["name"]})
+    add_event("mark", {"text": f"{context['type']} begins: {context['name']}", context["type"]: context["name"]})
 
 
 def after_activity_control(context: Activity, state: Run | None = None, **_: Any) -> None:
@@ -181,7 +183,7 @@ def after_activity_control(context: Activity, state: Run | None = None, **_: Any
     The toolkit would continue without it and report an experiment in which nothing happened as completed.
     """
     status = (state or {}).get("status", "unknown")
-    mark("mark", {"text": f"{context['type']} ends: {context['name']}: {status}", context["type"]: ""})
+    add_event("mark", {"text": f"{context['type']} ends: {context['name']}: {status}", context["type"]: ""})
     if context["type"] == "action" and status == "failed" and not _rolling_back.is_set():
         raise InterruptExecution(f"the rest was skipped, since this failed: {context['name']}")
 

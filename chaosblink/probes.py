@@ -1,8 +1,8 @@
 """Chaos Toolkit probes: is the platform steady, is a component redundant, is every fault undone?
 
 A *component* is a kind of server, and it is *redundant* if it can lose one. The *journal* on disk has an entry for each
-fault, which is *open* until it is undone. Within `chaosblink run`, `mark` adds an event to the timeline of the round,
-which is one execution of the experiment. `errors_fail_activity` turns our errors into a failed probe.
+fault, which is *open* until it is undone. Within `chaosblink run`, `add_event` adds an event to the timeline of the
+round, which is one execution of the experiment. `errors_fail_activity` turns our errors into a failed probe.
 
 Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
 """
@@ -25,7 +25,7 @@ from chaosblink.components.server import Redundancy
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import driver, journal
 from chaosblink.injection.arguments import add_activities, convert_calls
-from chaosblink.injection.journal import GO, ROUND, awaited, mark
+from chaosblink.injection.round_timeline import GO_VARIABLE, ROUND_VARIABLE, add_event, waiting_file_for
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms import Target, open_target
 from chaosblink.recording import traits
@@ -127,7 +127,7 @@ def becomes_led(component: str, within: float = 30.0) -> float:
 
     with errors_fail_activity():
         until(has_one_leader, within, f"{component} has a leader", every=0.1)
-    mark("mark", {"text": f"{component} has one leader"})
+    add_event("mark", {"text": f"{component} has one leader"})
     return round(time.monotonic() - began, 3)
 
 
@@ -147,7 +147,7 @@ def another_leads(component: str, within: float = 30.0) -> bool:
     try:
         until(led, within, f"another server leads {component}", every=0.5)
     except Timeout as timeout:
-        mark("mark", {"text": str(timeout)})
+        add_event("mark", {"text": str(timeout)})
         return False
     return True
 
@@ -157,7 +157,7 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 
     It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
     """
-    detects_s = failure_detection_s(Path(os.environ.get(ROUND, "")), component)
+    detects_s = failure_detection_s(Path(os.environ.get(ROUND_VARIABLE, "")), component)
     servers_need_s = min(2 * detects_s, LONGEST_FAILOVER_S)
     has_failed_over = another_leads(component, max(within, FAILOVER_S, servers_need_s))
     if has_failed_over and (electors := components.KNOWN[component].elected_by):
@@ -188,11 +188,11 @@ def clients_are_served() -> bool:
 
     Only a run has clients, so with `chaos run` it returns True at once.
     """
-    if not os.environ.get(GO):
+    if not os.environ.get(GO_VARIABLE):
         return True
     # Only the run sees its clients. We ask it by creating one file, and it answers by writing another.
-    answer = Path(os.environ[ROUND], HOLD)
-    awaited(answer).touch()
+    answer = Path(os.environ[ROUND_VARIABLE], HOLD)
+    waiting_file_for(answer).touch()
     with errors_fail_activity():
         until(answer.exists, LONGEST_HOLD_S, "the run lets the fault end", every=0.1)
     return not text_files.read_json(answer)["unserved"]
@@ -205,7 +205,7 @@ def runs_again(within: float = BACK_OFF_S) -> float:
     kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
     kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
     with errors_fail_activity():
-        until(lambda: not any(driver.traces(target, each) for each in kills), within, "the victim runs", every=0.5)
+        until(lambda: not any(driver.residue_of(target, each) for each in kills), within, "the victim runs", every=0.5)
     return round(time.monotonic() - began, 3)
 
 
@@ -251,7 +251,7 @@ def _ask_and_record_redundancy(servers: components.Server, before: Redundancy | 
     """Ask, and write the answer to the timeline and the log if it differs from the one before."""
     answer = servers.redundant()
     if answer != before and not servers.service.has(MANAGED_ENDPOINT):  # an endpoint shows no redundancy
-        mark("redundant", {"component": servers.name, "redundant": answer.ok, "why": answer.why})
+        add_event("redundant", {"component": servers.name, "redundant": answer.ok, "why": answer.why})
         logger.info(f"{servers.name} is {'' if answer.ok else 'not '}redundant: {answer.why}")
     return answer
 

@@ -15,7 +15,7 @@ import click
 
 from chaosblink.cli.conformance_command import FROM_HELP
 from chaosblink.cli.options import name_option, platform_option, progress_printer
-from chaosblink.platforms import CONTEXT, NAME_A_FILE, TARGET, PlatformError
+from chaosblink.platforms import CONTEXT_VARIABLE, NAME_A_FILE, TARGET_VARIABLE, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import traits
 
@@ -63,7 +63,7 @@ def describe(
 
         click.echo(inventory.described(project, containers, engine_options))
         return
-    cluster_is_chosen = os.environ.get(CONTEXT) or os.environ.get(TARGET) == "kind" or names.in_pod()
+    cluster_is_chosen = os.environ.get(CONTEXT_VARIABLE) or os.environ.get(TARGET_VARIABLE) == "kind" or names.in_pod()
     if engine_options or not cluster_is_chosen:
         from chaosblink.cli import server_search
 
@@ -126,8 +126,8 @@ def allow(name: str, image: str, file: Path | None, yes: bool, pull_secret: str,
     api = connect(name)
     if not image:
         raise PlatformError("--platform needs --image with the suite's image")
-    objects = described_rights.needed(api, parts, image, pull_secret, also)
-    click.echo("\n".join(described_rights.listed(objects)))
+    objects = described_rights.needed_objects(api, parts, image, pull_secret, also)
+    click.echo("\n".join(described_rights.describe_rights(objects)))
     if not yes and not (sys.stdin.isatty() and click.confirm("Grant these rights?")):
         raise PlatformError("nothing was changed; --yes grants these rights")
     described_rights.grant(api, objects)

@@ -258,12 +258,12 @@ def _open_read_only(name: str, file: Path | None, parts: Parts) -> Iterator[tupl
     with tempfile.TemporaryDirectory(prefix="chaosblink-accounts-") as private:
         if parts.in_cluster:
             from chaosblink.platforms.kubernetes import read_only as pods  # its client is slow to import
-            from chaosblink.platforms.kubernetes.api import context_of
+            from chaosblink.platforms.kubernetes.api import selected_context
 
-            with pods.opened(name, parts, Path(private)) as target:
-                yield target, f"--context {shlex.quote(context_of(name))} "
+            with pods.open_read_only(name, parts, Path(private)) as target:
+                yield target, f"--context {shlex.quote(selected_context(name))} "
         else:
             from chaosblink.platforms.hosts import read_only as hosts
 
-            with hosts.opened(file, parts, Path(private)) as target:
+            with hosts.open_read_only(file, parts, Path(private)) as target:
                 yield target, ""

@@ -17,7 +17,7 @@ from typing import Any
 
 import click
 
-from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
+from chaosblink.platforms import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE, PlatformError
 from chaosblink.system import scalars, subject
 from chaosblink.system.terminal import VERBOSE
 
@@ -98,8 +98,8 @@ def export_option_as(variable: str) -> Callable[[click.Context, click.Parameter,
         if chosen:
             set_env_during_command(context, variable, chosen)
         # TARGET is the kind of platform. To name a cluster's context implies that it is not the local one.
-        if variable == CONTEXT and chosen and os.environ.get(TARGET, "local") == "local":
-            set_env_during_command(context, TARGET, "kubernetes")
+        if variable == CONTEXT_VARIABLE and chosen and os.environ.get(TARGET_VARIABLE, "local") == "local":
+            set_env_during_command(context, TARGET_VARIABLE, "kubernetes")
 
     return keep
 
@@ -142,7 +142,7 @@ context_option = click.option(
     "--context",
     metavar="NAME",
     expose_value=False,
-    callback=export_option_as(CONTEXT),
+    callback=export_option_as(CONTEXT_VARIABLE),
     help="The kubeconfig's context that names the cluster.",
 )
 verbose_option = click.option(

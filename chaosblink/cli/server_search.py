@@ -106,5 +106,5 @@ def _survey_containers(where: dict[str, str]) -> _Survey:
             elif project:
                 survey.without_servers.append(project)
     if "ssh" in where and not survey.engines:
-        engine.find(where)  # raises the reason why no engine answers
+        engine.find_engine(where)  # raises the reason why no engine answers
     return survey

@@ -61,7 +61,7 @@ class RunningContainer:
     """A running container."""
 
     def __init__(
-        self, inspected: engine.Inspected, shell: Shell | None = None, place: dict[str, str] | None = None
+        self, inspected: engine.Inspection, shell: Shell | None = None, place: dict[str, str] | None = None
     ) -> None:
         """Take the output of `docker inspect`. Without a `shell`, only that is used, and nothing is asked.
 
@@ -152,7 +152,7 @@ class RunningContainer:
         door = Door(
             *address,
             secrets=dict(owner.secrets(signs)),
-            variables=engine.variables(owner.inspected),
+            variables=engine.environment_of(owner.inspected),
             commands=self.commands,
             read=self._read,
         )
@@ -171,7 +171,7 @@ class RunningContainer:
 
     def secrets(self, signs: Signs) -> Iterator[tuple[str, str]]:
         """Yield each password that it may have for its clients: its source, as in `container:VARIABLE`, and value."""
-        environment = engine.variables(self.inspected)
+        environment = engine.environment_of(self.inspected)
         conventions = [signs.variables]  # the product's usual variables, and then those of its known images
         for installer in signs.installers:
             conventions += installer.variables.values()

@@ -25,7 +25,7 @@ from chaosblink.components.signs import ContainerFacts
 from chaosblink.discovery import server_proposals
 from chaosblink.discovery.container_survey import ContainerServer, RunningContainer
 from chaosblink.instances import PlatformError, authority
-from chaosblink.platforms.file.method_settings import LONGEST_S, Settings
+from chaosblink.platforms.file.method_settings import MAX_SETTING_S, Settings
 from chaosblink.platforms.file.platform_file import ACCOUNT
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.shell import Host, Shell
@@ -42,7 +42,7 @@ ByKind = dict[str, list[ContainerServer]]
 
 def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> str:
     """Return a platform file for a Compose project and these containers; `where` may have `engine` and `ssh`."""
-    place = engine.find(where)
+    place = engine.find_engine(where)
     engine_keys = {"engine": place["engine"], **where}
     lines = ["# Written by `chaosblink describe`. Read the comments, then try it: chaosblink check --platform FILE"]
     with Shell(Host.of(place)) as shell:
@@ -83,7 +83,7 @@ def _why_no_server(containers: list[RunningContainer], left_out: list[ContainerS
 
 def running(where: dict[str, str]) -> dict[str, list[RunningContainer]]:
     """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
-    place = engine.find(where)
+    place = engine.find_engine(where)
     by_project = defaultdict(list)
     with Shell(Host.of(place)) as shell:
         names = shell.run(f"{place['engine']} ps --format '{{{{.Names}}}}' 2>/dev/null").split()
@@ -178,7 +178,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], engine_ke
 
     container = members[0].container
     commands = f"{container.command}\n{container.commands}"
-    installer = server_class.signs().installer_of(container.image, commands, engine.variables(container.inspected))
+    installer = server_class.signs().installer_of(container.image, commands, engine.environment_of(container.inspected))
     yield from _settings_and_account(members[0], installer, service=hosts[0] if hosts else "")
 
     elector = server_class.elected_by  # the kind of server that decides its failovers, if that is another
@@ -204,7 +204,7 @@ def _settings_and_account(server: ContainerServer, installer: Installer, service
     kind = server.report.kind
     signs = components.KNOWN[kind].signs()
     setting_names = components.entry_of(kind).settings
-    environment = engine.variables(server.container.inspected)
+    environment = engine.environment_of(server.container.inspected)
     variable_by_key = {}  # as in {"password": "DB_PASSWORD"}
     for key, candidates in signs.variables_of(installer, kind).items():
         if set_variables := [name for name in candidates if environment.get(name)]:
@@ -274,7 +274,7 @@ def _back_within(deciding: list[ContainerServer], installer: Installer) -> Itera
         why = f"a guess: {installer.name} waits {waits_s} s by default"
     default_s = Settings().back_within
     if 2 * waits_s > default_s:
-        yield _line("back_within", f"{min(2 * waits_s, LONGEST_S)}s", why)
+        yield _line("back_within", f"{min(2 * waits_s, MAX_SETTING_S)}s", why)
     elif waits_s:
         yield _comment(f"The default bound of {default_s} s leaves room: {why}.")
 
@@ -316,7 +316,7 @@ def _proxy_ports(
 
     def rank(candidate: tuple[RunningContainer, int]) -> tuple[bool, bool]:
         proxy, port = candidate
-        return port not in usual_ports, not engine.published(proxy.inspected, port)
+        return port not in usual_ports, not engine.published_address(proxy.inspected, port)
 
     candidates = [(proxy, port) for proxy in containers if proxy.passes_on for port in proxy.listening or proxy.ports]
     return sorted(candidates, key=rank)

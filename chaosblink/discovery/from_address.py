@@ -34,7 +34,7 @@ _FOR_FAULTS = """\
 
 def shown(address: str) -> str:
     """Return an address as messages may show it: without its account and its options."""
-    if urls.SOURCE.fullmatch(address) and "://" not in address:
+    if urls._URL_SOURCE.fullmatch(address) and "://" not in address:
         return address
     with suppress(PlatformError):
         url, _ = _parse(address)
@@ -46,7 +46,7 @@ def shown(address: str) -> str:
 def clusters(address: str) -> list[Cluster]:
     """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
     url, products = _parse(address)
-    is_literal_url = not urls.SOURCE.fullmatch(address)
+    is_literal_url = not urls._URL_SOURCE.fullmatch(address)
     if url.password and is_literal_url:
         raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
     with ThreadPoolExecutor() as pool:
@@ -121,7 +121,7 @@ def parts_of(cluster: Cluster) -> platform_file.Parts:
     """Return a cluster's entries, checked like a file's, because servers may announce anything."""
     if cluster.error:
         raise PlatformError(cluster.error)
-    return platform_file.checked_parts(cluster.content, {}, "the members that were found", only_read=True)
+    return platform_file.check_content(cluster.content, {}, "the members that were found", only_read=True)
 
 
 def described(address: str) -> str:

@@ -19,7 +19,7 @@ from chaosblink.discovery.pod_services import in_front
 from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import label_selectors
-from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+from chaosblink.platforms.kubernetes.api import CORE, Api, ApiUnavailable, Json
 
 IGNORED_OWNERS = ("Job ", "Node ")
 """The prefixes of `owner_of` for pods that are no servers to test. A Node owns the pods of the control plane."""
@@ -101,7 +101,7 @@ def list_if_allowed(api: Api, path: str, **query: Any) -> list[Json] | None:
     """Return a list of objects, or None if the API refuses. We can do without them, and then guess more."""
     try:
         return list(api.ask(f"list {path.rpartition('/')[2]}", path, **query)["items"] or [])
-    except Away:  # the API does not answer at all
+    except ApiUnavailable:  # the API does not answer at all
         raise
     except PlatformError:
         return None

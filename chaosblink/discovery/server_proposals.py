@@ -16,11 +16,11 @@ import yaml
 
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.platforms.file.place_keys import CONTAINERS
-from chaosblink.platforms.file.server_keys import EACH, is_taken
+from chaosblink.platforms.file.server_keys import EACH_SERVER_PREFIX, is_experiment_prefix
 
 SERVICE = "com.docker.compose.service"
 _FINAL_NUMBER = re.compile(r"[-_.]?\d+$")
-ADVICE = f"These are no stores. `{EACH}-kill` takes them away too, to find single points of failure"
+ADVICE = f"These are no stores. `{EACH_SERVER_PREFIX}-kill` takes them away too, to find single points of failure"
 
 
 def of_containers(containers: Iterable[dict[str, Any]], kinds: Collection[str], keys: Mapping[str, str]) -> list[str]:
@@ -51,7 +51,7 @@ def _lines(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) ->
     by_name: dict[str, dict[str, Any]] = {}
     for proposed_name, entry in entries:
         name = re.sub(r"[^a-z0-9]+", "-", proposed_name.lower()).strip("-")[:30]
-        if not name[:1].isalpha() or is_taken(name, kinds):
+        if not name[:1].isalpha() or is_experiment_prefix(name, kinds):
             name = f"other-{name}".strip("-")
         if name in by_name:
             name = f"{name}-{len(by_name)}"

@@ -30,12 +30,12 @@ from chaosblink.experiments.experiment_environment import (
     with_shell_variables_restored,
     with_variables,
 )
-from chaosblink.experiments.methods import OUR_CONTROL, Description
+from chaosblink.experiments.methods import OUR_CONTROL, FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
 from chaosblink.experiments.variables import check_used
-from chaosblink.faults.effect import whole_number
-from chaosblink.injection.staged import REVERT, Staging
+from chaosblink.faults.effect import int_argument
+from chaosblink.injection.staged import REVERT, StagedPlan
 from chaosblink.judgement import kinds, promises
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.file.place_keys import FAILOVER
@@ -85,7 +85,7 @@ class Experiment:
     """The length of its storm, 0 if it has none."""
     redis_wait: bool = False
     """Whether extra writers send `WAIT` after each write. Only their writes must then survive."""
-    staging: Staging | None = None
+    staging: StagedPlan | None = None
     """What its first staged action does at which stage of the failover."""
     hunt_at: tuple[str, ...] = ()
     """The values of its setting `stage` that `chaosblink hunt` tries."""
@@ -164,7 +164,10 @@ class Experiment:
 
 @cache
 def read(
-    file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+    file: Path,
+    variables: tuple[str, ...] = (),
+    var_files: tuple[str, ...] = (),
+    description: FileSettings | None = None,
 ) -> Experiment:
     """Return the experiment of a file. If it cannot be used, its `broken` says why.
 
@@ -188,7 +191,7 @@ def read(
         return Experiment(file.stem, file, {}, broken=why)
 
 
-def _with_method_steps(file: Path, content: dict[str, Any], description: Description | None) -> dict[str, Any]:
+def _with_method_steps(file: Path, content: dict[str, Any], description: FileSettings | None) -> dict[str, Any]:
     try:
         return methods.with_all_steps(content, description)
     except PlatformError as error:
@@ -229,7 +232,7 @@ def from_content(file: Path, content: dict[str, Any]) -> Experiment:
         kind_cores=experiment_parts.number_setting(file, extensions, "kind_cores", scalars.whole, 0),
         local_because=str(extensions.get("local_because", "")),
         also_used=also_used,
-        storm_s=whole_number(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_STORM_S) if storm_lengths else 0,
+        storm_s=int_argument(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_STORM_S) if storm_lengths else 0,
         redis_wait=redis_wait,
         staging=next(iter(stagings), None),
         hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
@@ -247,7 +250,7 @@ def _our_actions(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
     return ours
 
 
-def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[Staging]) -> frozenset[str]:
+def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[StagedPlan]) -> frozenset[str]:
     """Return the faults that these actions inject, which their functions' names tell."""
     names: set[str] = set()
     for action in our_actions:
@@ -294,7 +297,7 @@ def find(
     name_or_path: str,
     variables: tuple[str, ...] = (),
     var_files: tuple[str, ...] = (),
-    description: Description | None = None,
+    description: FileSettings | None = None,
 ) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
     files = installed_files()
@@ -362,7 +365,7 @@ def requested_storm_s(options: Options) -> int:
     """Return the seconds of the storm that was asked for, 0 without one; PlatformError for contradicting options."""
     if options.storm is not None and (options.experiments or options.everything):
         raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
-    return 0 if options.storm is None else whole_number("--storm", options.storm, WAVE_S, LONGEST_STORM_S)
+    return 0 if options.storm is None else int_argument("--storm", options.storm, WAVE_S, LONGEST_STORM_S)
 
 
 def find_named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:

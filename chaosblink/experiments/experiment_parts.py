@@ -18,8 +18,8 @@ from chaoslib.configuration import load_configuration
 from chaosblink import actions
 from chaosblink.experiments.experiment_environment import OUR_VARIABLE_PREFIX
 from chaosblink.faults.drain import WITHOUT
-from chaosblink.injection import arguments
-from chaosblink.injection.staged import Staging
+from chaosblink.injection import arguments, step_checks
+from chaosblink.injection.staged import StagedPlan
 from chaosblink.platforms import PlatformError, selectors
 from chaosblink.system import scalars
 
@@ -59,7 +59,7 @@ def checked_victims_and_configuration(
         if victim is not None and (why := _selector_mistake(str(victim), deferred)):
             raise PlatformError(f"{file}: {why}")
     try:
-        arguments.prepare(content, configuration, deferred)
+        step_checks.check_and_convert_steps(content, configuration, deferred)
     except PlatformError as error:
         raise PlatformError(f"{file}: {error}") from None
     return resolved, configuration
@@ -102,10 +102,10 @@ def number_setting(
     return number
 
 
-def checked_staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> Staging:
+def checked_staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> StagedPlan:
     """Return the stage of a failover at which the action `staged` acts, and how; PlatformError if it cannot work."""
-    values = arguments.converted(actions.staged, substitute(written, configuration, None))
-    planned = Staging(**{name: value for name, value in values.items() if name != "ttl"})
+    values = arguments.convert_arguments(actions.staged, substitute(written, configuration, None))
+    planned = StagedPlan(**{name: value for name, value in values.items() if name != "ttl"})
     if why := planned.mistake:
         raise PlatformError(f"{file}: {why}")
     return planned
@@ -120,7 +120,7 @@ def _selector_mistake(victim: str, deferred: set[str]) -> str:
     if victim in ("", selectors.CONTROL_PLANE):
         return ""
     selector = victim.partition(WITHOUT)[0]  # a drain's victim may go on with `without OTHER/*`
-    return selectors.mistake(selector)
+    return selectors.why_invalid(selector)
 
 
 def method_steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:

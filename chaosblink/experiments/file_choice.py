@@ -1,6 +1,6 @@
 """Lists the experiments that a platform file allows, and chooses among them by the options of a run.
 
-A platform file describes the user's servers, and `parts` are its entries, by kind of server. `Description` reads its
+A platform file describes the user's servers, and `parts` are its entries, by kind of server. `FileSettings` reads its
 bounds, such as the accepted outage `back_within`. `resolver` calls this module for `run --platform FILE`.
 
 There are three sources of experiments:
@@ -25,7 +25,7 @@ from chaosblink.components.other_servers import is_other
 from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.experiments.experiment_environment import with_variables
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.variables import check_used
 from chaosblink.experiments.watched_maintenance import NAME as WATCHED
@@ -46,7 +46,7 @@ def generated_experiments(parts: Parts, storm_s: int = 0) -> dict[str, Experimen
     installed_kinds = [kind for kind in components.describable() if kind in installed("components")]
     # The file's `other` servers are not products that we know, so no method applies to them.
     kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other(kind))
-    from_methods = for_platform.experiments_from_methods(Description(usable_entries(parts).content), kinds, storm_s)
+    from_methods = for_platform.experiments_from_methods(FileSettings(usable_entries(parts).content), kinds, storm_s)
     return from_methods | single_points.experiments(usable_entries(parts))
 
 
@@ -57,7 +57,7 @@ def choose_experiments(
     experiment.check_vars_have_experiment(options)
     storm_s = experiment.requested_storm_s(options)
     generated = generated_experiments(parts, storm_s)
-    description = Description(parts.content)
+    description = FileSettings(parts.content)
 
     def find(name: str) -> Experiment:
         built_in = generated.get(name) or single_points.one_server_placeholder(name, parts)
@@ -81,7 +81,7 @@ def choose_experiments(
     return runnable
 
 
-def _read_users_experiment(path: str, options: Options, description: Description) -> Experiment:
+def _read_users_experiment(path: str, options: Options, description: FileSettings) -> Experiment:
     """Return the experiment in a user's file; PlatformError if `path` is no file."""
     if not Path(path).is_file():
         of_a_plugin = experiment.find(path)  # raises the error for a name that does not exist at all
@@ -117,7 +117,7 @@ def _without_numbers(name: str) -> str:
 
 
 def _apply_variables(
-    named: list[Experiment], options: Options, description: Description, complain: Callable[[str], None]
+    named: list[Experiment], options: Options, description: FileSettings, complain: Callable[[str], None]
 ) -> list[Experiment]:
     """Give `--var` and `--var-file` to the generated experiments, and `complain` of values that none of them reads.
 
@@ -138,7 +138,7 @@ def _apply_variables(
     return [with_new_values(each) for each in named]
 
 
-def _template(generated: Experiment, description: Description) -> dict[str, Any]:
+def _template(generated: Experiment, description: FileSettings) -> dict[str, Any]:
     """Generate an experiment's content again, with every `${name}` in it. Parsing has replaced those of numbers."""
     if not generated.method:
         return generated.content

@@ -31,7 +31,7 @@ from chaosblink.judgement.checkers import checker, of_kind
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.promises import Promise
-from chaosblink.platforms.file.method_settings import BOUNDS, Description
+from chaosblink.platforms.file.method_settings import BOUNDS, FileSettings
 from chaosblink.system import plugins, scalars
 
 STORM = "storm"
@@ -55,7 +55,7 @@ ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 
 def experiments_from_methods(
-    description: Description, components: Iterable[str], storm_s: int = 0
+    description: FileSettings, components: Iterable[str], storm_s: int = 0
 ) -> dict[str, Experiment]:
     """Return the experiment of each method for each of these components, and a storm through the described stores."""
     generated = []
@@ -69,7 +69,7 @@ def experiments_from_methods(
     return {each.name: each for each in generated}
 
 
-def _storm(store_names: list[str], description: Description, seconds: int) -> Experiment:
+def _storm(store_names: list[str], description: FileSettings, seconds: int) -> Experiment:
     """Return the storm. A method takes one component, so we make it for the first store and then tag it with all."""
     slowest = max(description.settings(store, STORM).redundant_within for store in store_names)
     storm = _from_method(STORM, store_names[0], role="", description=description, redundant_within=slowest)
@@ -78,7 +78,7 @@ def _storm(store_names: list[str], description: Description, seconds: int) -> Ex
     return replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1)
 
 
-def _from_method(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
+def _from_method(method: str, component: str, role: str, description: FileSettings, **settings: Any) -> Experiment:
     name, content = methods.generate_experiment(method, component, role, description, **settings)
     made = experiment.from_content(Path(name), content)
     return replace(
@@ -92,7 +92,7 @@ def _from_method(method: str, component: str, role: str, description: Descriptio
     )
 
 
-def promises_for(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
+def promises_for(chosen: Iterable[Experiment], description: FileSettings, copies: Mapping[str, int]) -> list[Promise]:
     """Return the promises of these experiments; `copies` is the number of each store's servers."""
     binders = [_PromiseMaker(each, description, copies) for each in chosen]
     by_id: dict[str, Promise] = {}
@@ -127,7 +127,7 @@ def _injects_a_fault(provider: dict[str, Any]) -> bool:
 class _PromiseMaker:
     """Selects the promise templates that judge one experiment, and fills in their words and bounds."""
 
-    def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
+    def __init__(self, chosen: Experiment, description: FileSettings, copies: Mapping[str, int]) -> None:
         self.name = chosen.name
         self._chosen = chosen
         self._description = description

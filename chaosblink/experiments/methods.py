@@ -26,12 +26,12 @@ from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.kinds import METHODS, extension
 from chaosblink.platforms.file.method_settings import (
-    BOUNDS_HELD,
-    READERS,
+    CONVERTERS,
+    HOLD_FACTOR,
     SETTINGS_SCHEMA,
-    Description,
+    FileSettings,
     Settings,
-    settings_in,
+    convert_settings,
 )
 from chaosblink.probes import FAILOVER_S, LONGEST_FAILOVER_S
 from chaosblink.system import plugins, scalars, yaml_files
@@ -40,7 +40,7 @@ from chaosblink.system.schemas import did_you_mean
 
 __all__ = [
     "SETTINGS_SCHEMA",
-    "Description",
+    "FileSettings",
     "add_steps_in_place",
     "generate_experiment",
     "shared_methods",
@@ -125,14 +125,14 @@ def shared_methods() -> dict[str, Method]:
 
 
 @cache
-def installed_description() -> Description:
+def installed_description() -> FileSettings:
     """Return the description for runs without a platform file, which the plug-in of that platform brings."""
     files = [each.DESCRIPTION for each in plugins.every("promises").values()]
-    return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
+    return FileSettings({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
 def generate_experiment(
-    method: str, component: str, role: str, description: Description, **settings: Any
+    method: str, component: str, role: str, description: FileSettings, **settings: Any
 ) -> tuple[str, Content]:
     """Return the name and the content of the experiment that applies a method to a component's role."""
     content: Content = {
@@ -151,13 +151,13 @@ def generate_experiment(
     return applied.name, with_all_steps(content, description)
 
 
-def with_all_steps(content: Content, description: Description | None = None) -> Content:
+def with_all_steps(content: Content, description: FileSettings | None = None) -> Content:
     """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
     if not {"method", "ends"} & extension(content).keys():
         return content
     content = _without_written_out(content)
     applied = _AppliedMethod(content, description or installed_description())
-    used_up = ("method", "ends", _CHECKSUM, *READERS)  # these settings have gone into the steps
+    used_up = ("method", "ends", _CHECKSUM, *CONVERTERS)  # these settings have gone into the steps
     other_settings = {key: value for key, value in extension(content).items() if key not in used_up}
     extended = {
         "round_takes_s": applied.longest_s,
@@ -212,7 +212,7 @@ def checksum(content: Content) -> str:
 class _AppliedMethod:
     """One method, applied to one component of one platform."""
 
-    def __init__(self, content: Content, description: Description) -> None:
+    def __init__(self, content: Content, description: FileSettings) -> None:
         self._content = content
         own = extension(content)
         self._component = str(next(iter(content.get("tags", ())), ""))
@@ -224,7 +224,7 @@ class _AppliedMethod:
         self._hits_leader = self._role == self._kind.leading
         self.name: str = substitute(self.method.name, self._names(), None)
         self.event: str = substitute(self.method.event, self._names(), None)
-        self.settings: Settings = replace(description.settings(self._component, self.name), **settings_in(own, ""))
+        self.settings: Settings = replace(description.settings(self._component, self.name), **convert_settings(own, ""))
         self._components = list(dict.fromkeys([self._component, *self.settings.redundant_with]))
 
     @property
@@ -262,7 +262,7 @@ class _AppliedMethod:
 
     @property
     def _redundant_within(self) -> int:
-        return max(BOUNDS_HELD * self.settings.redundant_within, self.settings.back_within) + REDUNDANCY_GRACE_S
+        return max(HOLD_FACTOR * self.settings.redundant_within, self.settings.back_within) + REDUNDANCY_GRACE_S
 
     @property
     def _ttl(self) -> int:
@@ -273,7 +273,7 @@ class _AppliedMethod:
             return settings.ttl or LONGEST_TTL_S
         failover = FAILOVER_S if "staged" in tags else LONGEST_FAILOVER_S  # a stage is awaited for all this time
         back_off = BACK_OFF_S if "kill" in tags else 0
-        held = max(BOUNDS_HELD * settings.back_within, settings.hold_for, failover)
+        held = max(HOLD_FACTOR * settings.back_within, settings.hold_for, failover)
         return settings.ttl or int(held + TTL_MARGIN_S + back_off)
 
     def _names(self) -> Content:

@@ -19,10 +19,10 @@ from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.staged import NEEDS_LOCAL
 from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, Service
-from chaosblink.platforms import TARGET, Target, in_cluster, selectors
+from chaosblink.platforms import TARGET_VARIABLE, Target, in_cluster, selectors
 from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER
 from chaosblink.platforms.file.platform_file import Parts
-from chaosblink.platforms.file.server_keys import EACH
+from chaosblink.platforms.file.server_keys import EACH_SERVER_PREFIX
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
 from chaosblink.platforms.kubernetes import names
@@ -41,7 +41,7 @@ class UnopenedCluster(FileTarget):
         from chaosblink.platforms.kubernetes import described  # a cluster's client is slow to import
 
         self.parts = parts
-        self._refusal = described.refusal
+        self._refusal = described.why_fault_impossible
         self._granted = list(traits.rights().values() if granted is None else granted)
 
     def cannot(self, fault: str) -> str:
@@ -90,7 +90,7 @@ def _missing_server(chosen: Experiment, target: Target) -> str:
     our_actions = [each for each in steps if each.get("module") == "chaosblink.actions"]
     victims = [str(each.get("arguments", {}).get("victim")) for each in our_actions]
     # `COMPONENT/=NAME` selects a server by its name. One with a `${variable}` is known only in the round.
-    by_name = [each for each in victims if "/=" in each and "$" not in each and not selectors.mistake(each)]
+    by_name = [each for each in victims if "/=" in each and "$" not in each and not selectors.why_invalid(each)]
     if isinstance(target, UnopenedCluster):  # its pods are not known yet
         return ""
     try:
@@ -188,13 +188,13 @@ def check_usable_in_with_block(chosen: list[Experiment], parts: Parts | None) ->
     """Raise PlatformError if we cannot keep the fault for as long as a test is inside `with chaos.during(...)`."""
     if BLOCK not in os.environ:  # no such test has started this run
         return
-    installed_in_a_cluster = os.environ.get(TARGET, "local") != "local"
+    installed_in_a_cluster = os.environ.get(TARGET_VARIABLE, "local") != "local"
     on_pods = installed_in_a_cluster if parts is None else parts.in_cluster
     for each in chosen:
         functions = [step.get("provider", {}).get("func") for step in each.content.get("method", ())]
         if on_pods and not names.in_pod():
             why = "its round runs in a Job, which cannot wait for a test outside the cluster"
-        elif each.name.startswith(f"{EACH}-"):
+        elif each.name.startswith(f"{EACH_SERVER_PREFIX}-"):
             why = "it has a fault for each server"
         elif "clients_are_served" not in functions:  # this probe is the one that waits for the test
             why = "its fault ends by itself or after a fixed time, so it may not outlast the block"

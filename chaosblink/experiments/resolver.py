@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from chaosblink.experiments import experiment, file_choice, for_platform, refusals, single_points, watched_maintenance
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
@@ -70,7 +70,7 @@ def resolve_on_platform(target: Target, chosen: list[Experiment], options: Optio
         return Resolved(chosen, refused, target.promises())
     described = _checked_against_file(chosen, target.parts).possible
     return Resolved(
-        chosen, refused, for_platform.promises_for(described, Description(target.parts.content), target.copies)
+        chosen, refused, for_platform.promises_for(described, FileSettings(target.parts.content), target.copies)
     )
 
 

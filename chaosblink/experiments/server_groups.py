@@ -12,14 +12,14 @@ from collections.abc import Iterator
 from chaosblink.components.other_servers import PREFIX
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target, selectors
-from chaosblink.platforms.file.server_keys import ACCEPTED, GROUPS
+from chaosblink.platforms.file.server_keys import ACCEPTED_SINGLE_POINTS, GROUPS
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.system.schemas import did_you_mean
 
 
 def selector_of(instances: list[Instance]) -> str:
     """Return the selector of exactly these instances."""
-    return selectors.AND.join(map(selectors.name_of, instances))
+    return selectors.AND.join(map(selectors.selector_for, instances))
 
 
 def names_of(target: Target, instance: Instance) -> set[str]:
@@ -47,8 +47,8 @@ def unknown_names(target: Target) -> Iterator[str]:
     groups = target.settings.get(GROUPS, {})
     for group, names in groups.items():
         yield from _unknown(target, f"{GROUPS}.{group}", names)
-    accepted_servers = [name for name in target.settings.get(ACCEPTED, ()) if name not in groups]
-    yield from _unknown(target, ACCEPTED, accepted_servers)
+    accepted_servers = [name for name in target.settings.get(ACCEPTED_SINGLE_POINTS, ()) if name not in groups]
+    yield from _unknown(target, ACCEPTED_SINGLE_POINTS, accepted_servers)
 
 
 def _unknown(target: Target, key: str, names: list[str]) -> Iterator[str]:

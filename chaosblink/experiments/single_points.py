@@ -26,9 +26,9 @@ from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.judgement.kinds import extension
 from chaosblink.platforms import selectors
-from chaosblink.platforms.file.method_settings import Description
+from chaosblink.platforms.file.method_settings import FileSettings
 from chaosblink.platforms.file.platform_file import Parts
-from chaosblink.platforms.file.server_keys import ACCEPTED, EACH, GROUPS, ONE
+from chaosblink.platforms.file.server_keys import ACCEPTED_SINGLE_POINTS, EACH_SERVER_PREFIX, GROUPS, ONE_SERVER_PREFIX
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.recording import traits as recording_traits
@@ -89,16 +89,20 @@ def _generate(parts: Parts) -> Iterator[Experiment]:
             leader = f"{store.name}/{store.leading}"
             leaders_machine = _make_experiment(parts, subject, suffix, in_words, victim=leader, whole_machine=True)
             yield replace(leaders_machine, only_if_named=True)
-        each_server = _make_experiment(parts, EACH, suffix, "each server in turn")
+        each_server = _make_experiment(parts, EACH_SERVER_PREFIX, suffix, "each server in turn")
         yield replace(each_server, only_if_named=True, rounds=1)
 
 
 def one_server_placeholder(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
     subject, suffix = split_name(name)
-    if not subject.startswith(f"{ONE}-") or suffix not in _faults_by_suffix(together=True) or parts.managed:
+    if (
+        not subject.startswith(f"{ONE_SERVER_PREFIX}-")
+        or suffix not in _faults_by_suffix(together=True)
+        or parts.managed
+    ):
         return None
-    return _make_experiment(parts, subject, suffix, subject.removeprefix(f"{ONE}-"))
+    return _make_experiment(parts, subject, suffix, subject.removeprefix(f"{ONE_SERVER_PREFIX}-"))
 
 
 def resolve_placeholders(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
@@ -112,7 +116,11 @@ def resolve_placeholders(chosen: Iterable[Experiment], target: FileTarget) -> li
 
 def with_turn_labels(ordered: list[Experiment]) -> list[Experiment]:
     """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
-    single = [each for each in ordered if isinstance(each, SinglePointExperiment) and each.name.startswith(f"{ONE}-")]
+    single = [
+        each
+        for each in ordered
+        if isinstance(each, SinglePointExperiment) and each.name.startswith(f"{ONE_SERVER_PREFIX}-")
+    ]
     turns = {each.name: replace(each, turn=f"server {n} of {len(single)}") for n, each in enumerate(single, 1)}
     return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
 
@@ -134,9 +142,9 @@ def _expand_placeholder(chosen: Experiment, target: FileTarget) -> list[Experime
     by_name: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
         victim = server_groups.selector_of([each for each in target.instances() if each.name == name])
-        made = _make_experiment(target.parts, f"{ONE}-{name}", suffix, name, victim=victim)
+        made = _make_experiment(target.parts, f"{ONE_SERVER_PREFIX}-{name}", suffix, name, victim=victim)
         by_name[made.name] = replace(made, rounds=1)
-    if subject == EACH:
+    if subject == EACH_SERVER_PREFIX:
         return list(by_name.values())
     if chosen.name not in by_name:
         hint = did_you_mean(chosen.name, by_name) or f"; there are {', '.join(by_name)}"
@@ -147,7 +155,7 @@ def _expand_placeholder(chosen: Experiment, target: FileTarget) -> list[Experime
 def _checked_against_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
     """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
     arguments = _take_away_arguments(chosen)
-    accepted = {*target.settings.get(ACCEPTED, ())}
+    accepted = {*target.settings.get(ACCEPTED_SINGLE_POINTS, ())}
     victims = _possible_victims(arguments, target)
     if "group" in arguments:
         may_stop = arguments["group"] in accepted
@@ -188,7 +196,9 @@ def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **v
     event = f"{in_words} is {traits.done}"
     bounds = {"back_within": times.back_within, "redundant_within": times.redundant_within}
     content: dict[str, Any] = {
-        "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],  # a name keeps its case
+        "title": event
+        if subject.startswith(f"{ONE_SERVER_PREFIX}-")
+        else event[0].upper() + event[1:],  # a name keeps its case
         "description": DESCRIPTION,
         "tags": [SERVERS, TAKEN_AWAY_TAG, "every-store", methods.HELD_TAG],
         "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **bounds}],
@@ -200,7 +210,7 @@ def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **v
             _step("probe", "the victims are still away", "still_away", planned_s=times.away),
         ],
     }
-    content = methods.with_all_steps(content, Description(parts.content))
+    content = methods.with_all_steps(content, FileSettings(parts.content))
     # That has added the steady state and a last wait, whose names would speak of a component called `servers`.
     steady = content["steady-state-hypothesis"]
     steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
@@ -229,7 +239,7 @@ class _Times:
 
 def _times(parts: Parts, name: str) -> _Times:
     """Derive an experiment's times from the file's longest bounds, because a lost server may affect any client."""
-    description = Description(parts.content)
+    description = FileSettings(parts.content)
     settings = [description.settings(each, name) for each in description.components or [SERVERS]]
     of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
     back_within = max(*(each.back_within for each in settings), *of_paths, 0)

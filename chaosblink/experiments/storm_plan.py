@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from chaosblink import components, faults
 from chaosblink.clients import stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.faults.effect import whole_number
+from chaosblink.faults.effect import int_argument
 from chaosblink.history import store_of
 from chaosblink.platforms import Target
 from chaosblink.recording import traits
@@ -125,7 +125,7 @@ def draw_waves(seed: int, seconds: int, without: dict[str, str], victims: Victim
     cards = [_Candidate(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
     cards = [card for card in cards if card.fault not in without and card.stores]
     deck = generator.sample(cards, len(cards))
-    wave_count = whole_number("storm: seconds", seconds, WAVE_S, LONGEST_STORM_S) // WAVE_S
+    wave_count = int_argument("storm: seconds", seconds, WAVE_S, LONGEST_STORM_S) // WAVE_S
     faults_per_wave = min(2, len(victims))
     waves = []
     for number in range(1, wave_count + 1):

@@ -11,7 +11,7 @@ import re
 from contextlib import suppress
 from typing import Any
 
-from chaosblink.injection import arguments
+from chaosblink.injection import step_checks
 from chaosblink.system import scalars
 from chaosblink.system.scalars import Written
 
@@ -74,7 +74,7 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
         return {str(key): _converted(inner, texts, as_text, is_data) for key, inner in node.items()}
     if isinstance(node, dict):
         # Commands and our own functions convert their arguments themselves.
-        takes_text = node.get("type") == "process" or str(node.get("module")).startswith(arguments.OURS)
+        takes_text = node.get("type") == "process" or str(node.get("module")).startswith(step_checks.OUR_MODULE_PREFIX)
         text_keys = (*TEXT_KEYS, "arguments") if takes_text else TEXT_KEYS
         return {
             str(key): _converted(inner, texts, as_text=key in text_keys, is_data=key == "arguments")

@@ -57,7 +57,7 @@ def check_used(
     files: Sequence[Path | dict[str, Any]],
     complain: Callable[[str], None],
     var_files: tuple[str, ...] = (),
-    description: methods.Description | None = None,
+    description: methods.FileSettings | None = None,
 ) -> None:
     """Warn of values that no experiment reads; FileError for a misspelt name.
 
@@ -103,7 +103,7 @@ def _check_spelling(source: str, name: str, reads: _UsedNames) -> None:
         raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {similar[0]}?")
 
 
-def _content(file: Path, description: methods.Description | None) -> dict[str, Any]:
+def _content(file: Path, description: methods.FileSettings | None) -> dict[str, Any]:
     content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
     return methods.with_all_steps(content, description)
 

@@ -29,7 +29,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms import Target
-from chaosblink.platforms.file.method_settings import Description, Settings
+from chaosblink.platforms.file.method_settings import FileSettings, Settings
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
@@ -82,15 +82,15 @@ def promises_for(watched: Maintenance, target: Target) -> list[Promise]:
     return own + _usual_promises(watched, description, copies)
 
 
-def _description_of(parts: Parts | None) -> Description:
+def _description_of(parts: Parts | None) -> FileSettings:
     """Return the platform file or, without one, the bounds that the installed platform has for a maintenance."""
     if parts is not None:
-        return Description(parts.content)
+        return FileSettings(parts.content)
     files = [each.MAINTENANCE for each in plugins.every("promises").values() if hasattr(each, "MAINTENANCE")]
-    return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
+    return FileSettings({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
-def _longest_bounds(description: Description) -> Settings:
+def _longest_bounds(description: FileSettings) -> Settings:
     """Return the longest bounds of all components, because a maintenance may touch any of them."""
     every = [description.settings(name, NAME) for name in description.components or [SERVERS]]
     return Settings(
@@ -99,7 +99,7 @@ def _longest_bounds(description: Description) -> Settings:
     )
 
 
-def _content(description: Description) -> dict[str, Any]:
+def _content(description: FileSettings) -> dict[str, Any]:
     """Return the experiment as the Chaos Toolkit reads it."""
     bounds = _longest_bounds(description)
     arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.REDUNDANCY_GRACE_S}
@@ -116,7 +116,7 @@ def _content(description: Description) -> dict[str, Any]:
     }
 
 
-def _maintenance_promises(spec: Spec, description: Description, copies: dict[str, int]) -> list[Promise]:
+def _maintenance_promises(spec: Spec, description: FileSettings, copies: dict[str, int]) -> list[Promise]:
     """Return the promises that only a maintenance has."""
     promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
     paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
@@ -139,7 +139,9 @@ def _maintenance_promises(spec: Spec, description: Description, copies: dict[str
     return promises
 
 
-def _store_promises(name: str, paths: list[str], description: Description, copies: dict[str, int]) -> Iterator[Promise]:
+def _store_promises(
+    name: str, paths: list[str], description: FileSettings, copies: dict[str, int]
+) -> Iterator[Promise]:
     """Yield one store's promises: about lost writes, about outages of its client `paths`, and about two leaders."""
     store = stores.kind(name)
     title = components.KNOWN[name].title
@@ -186,14 +188,14 @@ def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **ar
     return replace(made, case_name=sentence.replace("{bound}", "the limit"))
 
 
-def _not_run_if_managed(promise: Promise, description: Description) -> Promise:
+def _not_run_if_managed(promise: Promise, description: FileSettings) -> Promise:
     """Report a promise as not run if it needs every server, because a managed service shows only its leader."""
     if description.managed and checker(promise.checker).needs_servers:
         return replace(promise, checker="not_run", arguments={"why": for_platform.WHY_UNCHECKED_IF_MANAGED})
     return promise
 
 
-def _usual_promises(watched: Maintenance, description: Description, copies: dict[str, int]) -> list[Promise]:
+def _usual_promises(watched: Maintenance, description: FileSettings, copies: dict[str, int]) -> list[Promise]:
     """Return the promises of every round, and those about the user's application, including its `may_lose`."""
     applications = {*description.paths, "locustfile"}
     every = for_platform.promises_for([watched], description, copies)

@@ -14,7 +14,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
+from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot_victim
 from chaosblink.recording.traits import Card as Card
 from chaosblink.recording.traits import Traits as Traits
 from chaosblink.system import plugins
@@ -49,13 +49,13 @@ class Driver:
         """
         if needs_cluster(name):
             raise FaultError(f"{name} needs a cluster")
-        return of(name, self.target, **arguments)
+        return create(name, self.target, **arguments)
 
     def victims(self, selector: str, seed: int | None) -> list[Victim]:
         """Return the selected servers with their current processes, by name; PlatformError if one is down."""
         from chaosblink.platforms.selectors import resolve  # imports client libraries that an agent does not need
 
-        return [snapshot(self.target, instance) for instance in resolve(self.target, selector, seed)]
+        return [snapshot_victim(self.target, instance) for instance in resolve(self.target, selector, seed)]
 
 
 def driver_of(target: Any) -> Driver:
@@ -97,12 +97,12 @@ def takes_a_node(name: str) -> bool:
     return needs(name) is Needs.WHOLE_NODE
 
 
-def of(name: str, target: Any, **arguments: Any) -> Fault:
+def create(name: str, target: Any, **arguments: Any) -> Fault:
     """Create the fault called `name` directly, without a driver; FaultError for an unknown name or argument."""
-    return made(name, class_of(name), target, arguments)
+    return create_from_class(name, class_of(name), target, arguments)
 
 
-def made(name: str, fault_class: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:
+def create_from_class(name: str, fault_class: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:
     """Create a fault of this class; FaultError if an argument is unknown or missing."""
     try:
         inspect.signature(fault_class).bind(target, **arguments)

@@ -3,7 +3,7 @@
 strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled. A
 fault returns strace's arguments from `variables`, and `Servers.trace` attaches strace.
 
-`script` is the shell code for a server on a host. Its function `lacks_disk` tries the injection `trial` there, and
+`load_script` is the shell code for a server on a host. Its function `lacks_disk` tries the injection `trial` there, and
 prints what the host lacks. `traits` describe a fault to the rest of the engine, and their `cards` let a storm (a series
 of random faults) draw it.
 """
@@ -15,14 +15,14 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.faults import storage
-from chaosblink.faults.effect import Effect, Needs, Victim, pairs, whole_number
+from chaosblink.faults.effect import Effect, Needs, Victim, int_argument, with_instances
 from chaosblink.faults.kill import Kill
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import assigned, script
+from chaosblink.platforms.hosts.shell import load_script, shell_assignments
 from chaosblink.recording.traits import Card, Traits
 
 WRITES = "write,writev,pwrite64,pwritev,pwritev2,fallocate"
@@ -58,11 +58,11 @@ class SlowDisk(DiskFault):
         consent=_CONSENT,
         by_agents=True,
     )
-    script = assigned(trial="delay_enter=1", oldest_strace="5.11") + script("disk")
+    script = shell_assignments(trial="delay_enter=1", oldest_strace="5.11") + load_script("disk")
 
     def __init__(self, target: Any, ms: int = 100) -> None:
         super().__init__(target)
-        self._ms = whole_number("slow-disk: ms", ms, 1, 5000)
+        self._ms = int_argument("slow-disk: ms", ms, 1, 5000)
 
     def variables(self, _victim: Victim) -> dict[str, object]:
         return {"calls": FLUSHES, "injection": f"delay_enter={1000 * self._ms}"}
@@ -73,7 +73,7 @@ class SlowDisk(DiskFault):
         if why := super().host_lacks(server):
             return why
         # 200 is the permission bit for writing, in octal.
-        writes_no_file = f'{script("storage")}\nis_up && [ -z "$(open_files 200)" ]'
+        writes_no_file = f'{load_script("storage")}\nis_up && [ -z "$(open_files 200)" ]'
         if server.shell.succeeds(writes_no_file):
             return f"{cls.name} of {server.name} needs a server that keeps a file open for writing"
         return ""
@@ -90,23 +90,23 @@ class NoSpace(DiskFault):
         consent=_CONSENT,
         by_agents=True,
     )
-    script = assigned(trial=f"{storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
+    script = shell_assignments(trial=f"{storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + load_script("disk")
 
     def variables(self, _victim: Victim) -> dict[str, object]:
         """Leave `calls` empty, so that the server's product decides which calls and files need space."""
         return {"calls": "", "injection": storage.NO_SPACE}
 
-    def restore(self, effect: Effect) -> storage.Undone:
+    def restore(self, effect: Effect) -> storage.Restored:
         """End the fault on this machine, and wait until the servers work again.
 
         The script's `recover SECONDS` waits for a server and prints its state. One that is down or stuck is restarted.
         """
         took_effect = bool(effect.t0)
-        injected = pairs(self._target, effect.victims) if took_effect else []
+        injected = with_instances(self._target, effect.victims) if took_effect else []
         tracer = Sidecar(self._target, "disk_tracer.py")
         ended_at = {instance: int(time.time()) for _, instance in injected if tracer.running(instance)}
         self.revert(effect)
-        undone = storage.Undone(at=time.monotonic_ns(), notes=[])
+        undone = storage.Restored(at=time.monotonic_ns(), notes=[])
         for victim, instance in injected:
             variables = {"ended": ended_at.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
             states = [self._ask(instance, "recover 20", **variables)]
@@ -114,9 +114,9 @@ class NoSpace(DiskFault):
                 Kill(self._target).revert(replace(effect, victims=[victim]))  # the undo of a kill starts the server
                 after_restart = self._ask(instance, "recover 10", **variables)
                 states.append(after_restart.replace("down", "recovering"))
-            undone.notes.extend(storage.notes(instance.name, states))
+            undone.notes.extend(storage.recovery_notes(instance.name, states))
         return undone
 
     def _ask(self, instance: Instance, command: str, **variables: object) -> str:
         """Run a disk function of the shell script for this server, and return its output."""
-        return storage.ask(instance.component, self._target.processes(instance), command, **variables)
+        return storage.run_disk_function(instance.component, self._target.processes(instance), command, **variables)

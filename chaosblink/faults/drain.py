@@ -9,9 +9,9 @@ from __future__ import annotations
 import contextlib
 
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
-from chaosblink.faults.pods import Departures, PodFault, snapshot
+from chaosblink.faults.pods import Departures, PodFault, snapshot_pod
 from chaosblink.platforms.kubernetes import changes
-from chaosblink.platforms.kubernetes.api import Json, Missing
+from chaosblink.platforms.kubernetes.api import Json, NotFound
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.selectors import resolve
 from chaosblink.recording.traits import Traits
@@ -19,9 +19,9 @@ from chaosblink.waiting import until
 
 WITHOUT = " without "
 """Separates a selector from those of the servers that the node must not carry."""
-DRAINED_S = 120.0
+DRAIN_TIMEOUT_S = 120.0
 """A pod ends within its grace period; one protected by a budget waits until another is ready elsewhere."""
-MOVING = ("ReplicaSet", "StatefulSet")
+REPLACING_OWNERS = ("ReplicaSet", "StatefulSet")
 """Owners that replace an evicted pod. Pods of Jobs and DaemonSets are not evicted."""
 
 
@@ -46,15 +46,15 @@ class Drain(PodFault):
         node and for one that is already cordoned, because reverting would undo someone else's cordon.
         """
         node_name = self._choose_node(selector, seed)
-        node = changes.node(self._target.api, node_name)
-        hosts_the_suite = changes.set_aside(node)
+        node = changes.get_node(self._target.api, node_name)
+        hosts_the_suite = changes.is_reserved_for_suite(node)
         if hosts_the_suite:
             raise FaultError(f"{node_name} hosts the suite itself and is never a victim")
-        if changes.cordoned(node):
+        if changes.is_cordoned(node):
             raise FaultError(f"{node_name} is already cordoned")
         # A pod that runs several servers appears once for each, under the same name.
         by_pod = {instance.name: instance for instance in self._target.instances() if instance.node == node_name}
-        return [snapshot(self._target, instance) for instance in by_pod.values()]
+        return [snapshot_pod(self._target, instance) for instance in by_pod.values()]
 
     def _choose_node(self, selector: str, seed: int | None) -> str:
         """Return the first node that carries a selected server and none of the servers after `without`."""
@@ -73,10 +73,10 @@ class Drain(PodFault):
         leaving = victims + self._other_pods(node, victims)
         departures = Departures(self._target, leaving)
         changes.cordon(self._target.api, node, True)
-        if not changes.cordoned(changes.node(self._target.api, node)):
+        if not changes.is_cordoned(changes.get_node(self._target.api, node)):
             raise FaultError(f"drain: {node} still takes pods")
         self._evict(leaving)  # only once, because refused evictions are retried below
-        until(lambda: self._evict_remaining(departures), DRAINED_S, f"{node} is drained", every=0.2)
+        until(lambda: self._evict_remaining(departures), DRAIN_TIMEOUT_S, f"{node} is drained", every=0.2)
         proof = {**departures.proof(), "node": node, "cordoned": True, "refused_by_budgets": self._refused_evictions}
         return Effect("drain", victims, departures.t0, proof)
 
@@ -87,7 +87,7 @@ class Drain(PodFault):
     def residue(self, victims: list[Victim]) -> list[str]:
         node = victims[0].place["node"]
         lines = []
-        if changes.cordoned(changes.node(self._target.api, node)):
+        if changes.is_cordoned(changes.get_node(self._target.api, node)):
             lines.append(f"{node} is still cordoned")
         return lines + super().residue(victims)
 
@@ -107,14 +107,14 @@ class Drain(PodFault):
         """Return whether all pods are gone. If not, try again to evict those that a budget has protected so far."""
         if departures.poll():
             return True
-        self._evict(departures.staying())
+        self._evict(departures.not_yet_terminating())
         return False
 
     def _evict(self, victims: list[Victim]) -> None:
         """Ask the API to evict each pod, and count how often a disruption budget refuses."""
         for victim in victims:
             place = victim.place
-            with contextlib.suppress(Missing):  # it ended in the meantime
+            with contextlib.suppress(NotFound):  # it ended in the meantime
                 if not changes.evict(self._target.api, place["namespace"], place["name"], place["uid"]):
                     self._refused_evictions += 1
 
@@ -122,4 +122,4 @@ class Drain(PodFault):
 def _is_evictable(pod: Json) -> bool:
     """Return whether a pod has not completed, and has an owner that replaces it."""
     owners = pod["metadata"].get("ownerReferences", [])
-    return any(owner["kind"] in MOVING for owner in owners) and pod["status"].get("phase") != "Succeeded"
+    return any(owner["kind"] in REPLACING_OWNERS for owner in owners) and pod["status"].get("phase") != "Succeeded"

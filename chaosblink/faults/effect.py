@@ -92,7 +92,7 @@ class Fault(Protocol):
         """Return the remaining traces of the fault, one line each; empty when it is fully undone."""
 
 
-def whole_number(what: str, value: Any, least: int, most: int) -> int:
+def int_argument(what: str, value: Any, least: int, most: int) -> int:
     """Return an argument of a fault as a number, also from an environment variable's text; FaultError if invalid."""
     if not re.fullmatch(r"-?[0-9]{1,12}", str(value)) or not least <= int(value) <= most:
         raise FaultError(f"{what} takes a whole number from {least} to {most}, not {value!r}")
@@ -103,13 +103,13 @@ UNCERTAIN_MS = 20.0
 """A bracket that is wider than this many milliseconds is marked as uncertain."""
 
 
-def bracket(earliest: int, latest: int) -> dict[str, Any]:
+def time_bracket(earliest: int, latest: int) -> dict[str, Any]:
     """Return the earliest and latest possible time (ns) of a fault's first effect, and their distance in ms."""
     ms = (latest - earliest) / 1e6
     return {"earliest": earliest, "latest": latest, "ms": round(ms, 3), "uncertain": ms > UNCERTAIN_MS}
 
 
-def snapshot(target: Breakable, instance: Instance) -> Victim:
+def snapshot_victim(target: Breakable, instance: Instance) -> Victim:
     """Return the instance's current life as a victim; FaultError if it is down, because the fault would hit nothing."""
     life = target.lifetime(instance)
     start_ticks = processes.living(target.processes(instance))
@@ -118,7 +118,7 @@ def snapshot(target: Breakable, instance: Instance) -> Victim:
     return Victim(instance.name, life.pid, life.started, start_ticks)
 
 
-def alive(target: Platform, instance: Instance) -> bool:
+def is_running(target: Platform, instance: Instance) -> bool:
     """Return whether the main process is running; a supervisor may not have noticed its death yet."""
     life = target.lifetime(instance)
     return life is not None and processes.started(life.pid) is not None
@@ -133,6 +133,6 @@ def instances_of(target: Platform, victims: list[Victim]) -> list[Instance]:
     return [known[victim.instance] for victim in victims]
 
 
-def pairs(target: Platform, victims: list[Victim]) -> list[tuple[Victim, Instance]]:
+def with_instances(target: Platform, victims: list[Victim]) -> list[tuple[Victim, Instance]]:
     """Return each victim with its instance; FaultError as `instances_of`."""
     return list(zip(victims, instances_of(target, victims), strict=True))

@@ -11,7 +11,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.faults.effect import FaultError
-from chaosblink.faults.local_network import ANSWER_S
+from chaosblink.faults.local_network import ANSWER_TIMEOUT_S
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.instances import Instance
@@ -19,7 +19,7 @@ from chaosblink.platforms import Target
 from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import Timeout, until
 
-FIRST_DROP_S = 10.0
+FIRST_DROP_TIMEOUT_S = 10.0
 """Every server contacts its peers at least once in this time; a partition that drops nothing is not a fault."""
 
 
@@ -55,7 +55,7 @@ class Isolate(ServerFault):
             network.plan_partition(**self.settings)
 
     def hit(self, servers: Servers) -> Span:
-        first_drop = apply_and_prove_drop(servers, FIRST_DROP_S)
+        first_drop = apply_and_prove_drop(servers, FIRST_DROP_TIMEOUT_S)
         for network in servers.networks:
             network.prove_partition()
         return first_drop
@@ -68,7 +68,7 @@ class Isolate(ServerFault):
         server_class = components.KNOWN.get(instance.component)
         has_leader = server_class and server_class.leading
         if has_leader:
-            check_answers(target, instance)
+            check_answers_clients(target, instance)
         return ""
 
 
@@ -78,11 +78,11 @@ def apply_and_prove_drop(servers: Servers, within: float) -> Span:
     return min(network.prove_drop(span.earliest, within) for network, span in applied)
 
 
-def check_answers(target: Target, instance: Instance) -> None:
+def check_answers_clients(target: Target, instance: Instance) -> None:
     """Raise FaultError unless the server tells us its role. A port forwarder alone would accept a mere connection."""
     component = components.of(target, instance.component)
     try:
-        until(lambda: component.role(instance), ANSWER_S, "it answers")
+        until(lambda: component.role(instance), ANSWER_TIMEOUT_S, "it answers")
     except Timeout:
         why = "it does not answer them, and may see them under an address that the suite does not know"
         raise FaultError(f"the partition also cuts {instance.name} off from the run's clients: {why}") from None

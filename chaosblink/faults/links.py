@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from chaosblink.faults.effect import Needs, whole_number
+from chaosblink.faults.effect import Needs, int_argument
 from chaosblink.faults.isolate import apply_and_prove_drop
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Leftover, Servers, Span, reworded
+from chaosblink.faults.verbs import Leftover, Servers, Span, rename_fault_in
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.recording.traits import Card, Traits
 
-FIRST_DROP_S = 30.0
+FIRST_PACKET_TIMEOUT_S = 30.0
 """At a loss of 1 %, a server with 30 packets a second almost certainly loses one in this time."""
 _CONSENT = "Some experiments drop a server's packets."
 """What the user must agree to before the first of these faults."""
@@ -32,7 +32,7 @@ class _LinkFault(ServerFault):
     leaves = (Leftover.RULES,)
 
     def hit(self, servers: Servers) -> Span:
-        return apply_and_prove_drop(servers, FIRST_DROP_S)
+        return apply_and_prove_drop(servers, FIRST_PACKET_TIMEOUT_S)
 
 
 class PacketLoss(_LinkFault):
@@ -48,11 +48,11 @@ class PacketLoss(_LinkFault):
 
     def __init__(self, target: Any, percent: int = 10) -> None:
         super().__init__(target)
-        self.settings = {"percent": whole_number("packet-loss: percent", percent, 1, 99)}
+        self.settings = {"percent": int_argument("packet-loss: percent", percent, 1, 99)}
 
     def prepare(self, servers: Servers) -> None:
         for network in servers.networks:
-            network.plan_share([rules.INBOUND, rules.OUTBOUND], self.settings["percent"])
+            network.plan_fraction([rules.INBOUND, rules.OUTBOUND], self.settings["percent"])
 
 
 class Lag(_LinkFault):
@@ -84,4 +84,4 @@ class Lag(_LinkFault):
             why = str(error)
         if not why and not isinstance(server, Container) and not server.shell.succeeds("has ss"):
             why = f"lag needs ss on {server.host}"
-        return reworded(why, basic="isolate", name=cls.name)
+        return rename_fault_in(why, basic="isolate", name=cls.name)

@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.faults.effect import FaultError, Victim
-from chaosblink.faults.verbs import NOT_CONNECTED, FaultDescription, Leftover, Span, first_drop
+from chaosblink.faults.verbs import NOT_CONNECTED, FaultDescription, Leftover, Span, wait_for_first_drop
 from chaosblink.instances import Instance
 from chaosblink.platforms.hosts import reach, rules
-from chaosblink.platforms.hosts.shell import assigned, script
+from chaosblink.platforms.hosts.shell import load_script, shell_assignments
 
-ANSWER_S = 10.0
+ANSWER_TIMEOUT_S = 10.0
 """Seconds to wait for the victim's answer to a client that should reach it."""
 SILENCE_S = 0.05
 """Seconds to wait for the victim's answer to a client that should be cut off."""
@@ -64,7 +64,7 @@ class LocalNetwork:
         self._plan = {"inbound": inbound, "outbound": outbound, "clients": clients}
         self.evidence["unreachable"] = list(self._target.reached_by(self.instance))
 
-    def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
+    def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
         # The kubelet's probes are never delayed, because it would restart a server that is only slow.
         spared = [rules.Opening("tcp", address) for address in self._target.spared()] if queue else []
@@ -76,7 +76,7 @@ class LocalNetwork:
     def plan_connections(self, followers: Mapping[str, str]) -> None:
         """Plan to drop what the victim sends on its open connections to `followers` (addresses by name)."""
         tables = Path(f"/proc/{self.victim.pid}/net").glob("tcp*")
-        connections = reach.established("".join(table.read_text() for table in tables))
+        connections = reach.parse_established("".join(table.read_text() for table in tables))
         to_followers = [(near, far) for near, far in connections if far.address in followers.values()]
         if not to_followers:
             raise FaultError(f"{self.instance.name} {NOT_CONNECTED}")
@@ -89,13 +89,13 @@ class LocalNetwork:
             self._target.isolate(self.instance, **self._plan)
             self._moments["cut"] = time.monotonic_ns()
         else:
-            self.run(f"{assigned(**self._plan)}cut_off")
+            self.run(f"{shell_assignments(**self._plan)}cut_off")
         return Span(asked, time.monotonic_ns())
 
     def prove_drop(self, after: int, within: float) -> Span:
         """Wait up to `within` seconds for the first dropped packet, and return the interval in which it was dropped."""
         poll_s = 0.005 if self._is_partition else 0.05
-        proof = first_drop(self.instance.name, self.dropped, after, within, every=poll_s)
+        proof = wait_for_first_drop(self.instance.name, self.dropped, after, within, every=poll_s)
         self.evidence |= proof
         return Span(proof["first_drop_after"], proof["first_drop_before"])
 
@@ -109,14 +109,16 @@ class LocalNetwork:
         spares_clients = not self._plan["clients"]
         if peers := self._target.reached_by(self.instance):
             raise FaultError(f"isolate: {name} still reaches {', '.join(peers)}{self._remedy}")
-        answers = self._target.hears_clients(self.instance, ANSWER_S if spares_clients else SILENCE_S)
+        answers = self._target.hears_clients(self.instance, ANSWER_TIMEOUT_S if spares_clients else SILENCE_S)
         if answers is not None and answers != spares_clients:  # None: this target cannot tell
             raise FaultError(f"isolate: {name} {'no longer' if spares_clients else 'still'} answers the run's clients")
 
     def run(self, commands: str) -> str:
         """Run shell commands in the victim's network, with firewall.sh and the fault's script; return their output."""
-        variables = assigned(token=self._token, tool="nft", spared_devices="lo", **self._fault.variables(self.victim))
-        text = f"{variables}{script('firewall')}{self._fault.script}{commands}"
+        variables = shell_assignments(
+            token=self._token, tool="nft", spared_devices="lo", **self._fault.variables(self.victim)
+        )
+        text = f"{variables}{load_script('firewall')}{self._fault.script}{commands}"
         return str(self._target.in_network(self.instance, text))
 
     def undo(self) -> None:

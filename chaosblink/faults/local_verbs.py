@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from chaosblink.faults import storage
-from chaosblink.faults.effect import FaultError, Victim, alive, pairs
+from chaosblink.faults.effect import FaultError, Victim, is_running, with_instances
 from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
@@ -28,11 +28,11 @@ from chaosblink.platforms.interface import Supervised
 from chaosblink.system import processes
 from chaosblink.waiting import Timeout, until
 
-FREEZE_S = DEATH_S = 5.0
+FREEZE_TIMEOUT_S = DEATH_TIMEOUT_S = 5.0
 """A signal acts immediately, except on a process that waits for its disk in uninterruptible sleep."""
-SHUTDOWN_S = 30.0
+SHUTDOWN_TIMEOUT_S = 30.0
 """A supervisor sends SIGTERM, waits (10 s locally, 30 s by a kubelet's default) and then kills."""
-RESTART_S = 20.0
+RESTART_TIMEOUT_S = 20.0
 """A supervisor restarts a server within a second, but waits longer after repeated deaths (kubelet: 10 s, 20 s)."""
 
 
@@ -57,7 +57,7 @@ class LocalVerbs:
     def __init__(self, target: Supervised, fault: FaultDescription, victims: list[Victim]) -> None:
         self._target = target
         self._fault = fault
-        self._pairs = pairs(target, victims)
+        self._pairs = with_instances(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
         self.moments: dict[str, int] = {}
         """The times in the proof that apply to all victims."""
@@ -85,7 +85,7 @@ class LocalVerbs:
             try:
                 until(
                     partial(self._freeze_remaining, victim, instance),
-                    FREEZE_S,
+                    FREEZE_TIMEOUT_S,
                     f"{instance.name} is frozen",
                     every=0.002,
                 )
@@ -102,7 +102,7 @@ class LocalVerbs:
         with processes.held(start_ticks) as handles:
             self.moments.setdefault("signalled", time.monotonic_ns())  # `halt` may have signalled already
             processes.send(handles, signal.SIGKILL)
-            gone_at = processes.ends(handles, DEATH_S)
+            gone_at = processes.ends(handles, DEATH_TIMEOUT_S)
             outlived = sorted(set(handles) - set(gone_at))
         self.kill_newborn()
         missed = sorted({victim.pid for victim, _ in self._pairs} - set(gone_at))
@@ -118,7 +118,12 @@ class LocalVerbs:
     def kill_newborn(self) -> None:
         """Kill children that started between snapshot and signal, but nothing of the next life."""
         for victim, instance in self._pairs:
-            until(partial(self._kill_old_processes, victim, instance), DEATH_S, f"{instance.name} is gone", every=0.005)
+            until(
+                partial(self._kill_old_processes, victim, instance),
+                DEATH_TIMEOUT_S,
+                f"{instance.name} is gone",
+                every=0.005,
+            )
 
     def stop(self) -> Span:
         """Shut the victims down, and return when the first one's main process was seen gone."""
@@ -153,7 +158,7 @@ class LocalVerbs:
                 for network in self.networks:
                     network.undo()
             elif leftover is Leftover.FROZEN:
-                self.thawing()()
+                self.prepare_thaw()()
             elif leftover is Leftover.TRACED:
                 for _, instance in self._pairs:
                     self._tracer.stop(instance)
@@ -171,7 +176,7 @@ class LocalVerbs:
     def end_hold(self) -> None:
         """Do nothing. In a cluster, a subclass lets the kubelet restart the victims that it has held down."""
 
-    def thawing(self) -> Callable[[], None]:
+    def prepare_thaw(self) -> Callable[[], None]:
         """Find the frozen processes, and return the function that thaws them within milliseconds."""
         by_victim = [self._processes_of(victim, instance) for victim, instance in self._pairs]
         frozen = {pid: tick for ticks in by_victim for pid, tick in ticks.items() if processes.stopped(pid)}
@@ -234,7 +239,7 @@ class LocalVerbs:
         instances = [instance for _, instance in self._pairs]
         with ThreadPoolExecutor(max_workers=len(instances)) as pool:
             list(pool.map(self._target.stop, instances))
-        if up := [instance.name for instance in instances if alive(self._target, instance)]:
+        if up := [instance.name for instance in instances if is_running(self._target, instance)]:
             raise FaultError(f"kill: {', '.join(up)} restarted although it should stay down")
 
     def _stop(self, victim: Victim, instance: Instance, evidence: dict[str, Any]) -> None:
@@ -243,7 +248,7 @@ class LocalVerbs:
         with processes.held(main) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if not handles:
                 raise FaultError(f"stop: {victim.instance} ended before it was stopped")
-            end = watcher.submit(processes.ends, handles, SHUTDOWN_S)
+            end = watcher.submit(processes.ends, handles, SHUTDOWN_TIMEOUT_S)
             self._target.stop(instance)
             gone = end.result()
         if victim.pid not in gone or self._target.lifetime(instance) is not None:
@@ -257,17 +262,19 @@ class LocalVerbs:
                 self._target.start(instance)
         for _, instance in self._pairs:
             try:
-                until(partial(self._is_back, instance), RESTART_S, f"{instance.name} is restarted")
+                until(partial(self._is_back, instance), RESTART_TIMEOUT_S, f"{instance.name} is restarted")
             except Timeout:
                 self._target.start(instance)
 
     def _is_back(self, instance: Instance) -> bool:
         """Return whether the instance runs again, or never will because it was removed."""
-        return alive(self._target, instance) or self._target.removed(instance)
+        return is_running(self._target, instance) or self._target.removed(instance)
 
     def _plan_full_disk(self, instance: Instance) -> FullDiskPlan:
         """Ask the product's script which calls and files need space."""
-        lines = storage.ask(instance.component, self._target.processes(instance), "plan_full_disk").splitlines()
+        lines = storage.run_disk_function(
+            instance.component, self._target.processes(instance), "plan_full_disk"
+        ).splitlines()
         if len(lines) < 3:
             raise FaultError(f"{instance.name} {NO_FILES}")
         calls, differs, *files = lines

@@ -37,4 +37,4 @@ class Pause(ServerFault):
 
     def ending(self, effect: Effect) -> Callable[[], None]:
         """Find the frozen processes on this machine, and return the function that thaws them within milliseconds."""
-        return self._servers(effect.victims).thawing()
+        return self._servers(effect.victims).prepare_thaw()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import time
 from typing import Any, NamedTuple
 
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, time_bracket
 from chaosblink.faults.verbs import Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
@@ -19,7 +19,7 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
-GONE_S = 60.0
+GONE_TIMEOUT_S = 60.0
 """A pod usually has 30 s to terminate; the kubelet reports its end afterwards."""
 LONGEST_GRACE_S = 270
 """The most that is waited for a longer grace period. An operator's smart shutdown takes 180 s."""
@@ -33,7 +33,7 @@ class WorkloadName(NamedTuple):
     name: str
 
 
-def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
+def snapshot_pod(target: KubernetesTarget, instance: Instance) -> Victim:
     """Return the instance's current pod as a victim; FaultError if none runs, because the fault would hit nothing."""
     member = target.member(instance)  # its pod and workload, as the API reports them
     life = target.lifetime(instance)  # None unless its container runs
@@ -52,15 +52,15 @@ def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
     return Victim(instance.name, life.pid, life.started, processes={}, place=place)
 
 
-def workloads(victims: list[Victim]) -> list[WorkloadName]:
+def workloads_of(victims: list[Victim]) -> list[WorkloadName]:
     """Return the victims' workloads, in order of name."""
     named = {WorkloadName(*victim.place["workload"]) for victim in victims if "workload" in victim.place}
     return sorted(named, key=lambda workload: workload.name)
 
 
-def down(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
+def unrecovered_pods(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
     """Return a line for each server of the victims' workloads that is down, and for each victim that still ends."""
-    affected = {(namespace, name) for _, namespace, name in workloads(victims)}
+    affected = {(namespace, name) for _, namespace, name in workloads_of(victims)}
     lines = []
     for instance in target.instances():
         member = target.member(instance)
@@ -68,14 +68,14 @@ def down(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
         if belongs and target.lifetime(instance) is None:
             lines.append(f"{instance.name} is down")
     for victim in victims:
-        if state(target, victim) == "ending":
+        if pod_state_of(target, victim) == "ending":
             lines.append(f"the old pod {victim.instance} is still ending")
     return lines
 
 
-def state(target: KubernetesTarget, victim: Victim) -> str:
+def pod_state_of(target: KubernetesTarget, victim: Victim) -> str:
     """Return `there`, `ending` or `gone`, as the API reports this life of the pod."""
-    pod = changes.pod(target.api, victim.place["namespace"], victim.place["name"])
+    pod = changes.get_pod(target.api, victim.place["namespace"], victim.place["name"])
     if pod is None or pod["metadata"]["uid"] != victim.place["uid"]:
         return "gone"
     return "ending" if "deletionTimestamp" in pod["metadata"] else "there"
@@ -105,15 +105,15 @@ class Departures:
         """Return when all are gone; Timeout if their grace period has long passed."""
         longest_grace_s = max(victim.place.get("grace_s", 0) for victim in self._victims)
         grace_s = min(longest_grace_s, LONGEST_GRACE_S)
-        margin_s = GONE_S / 2
+        margin_s = GONE_TIMEOUT_S / 2
         names = ", ".join(victim.instance for victim in self._victims)
-        until(self.poll, max(GONE_S, grace_s + margin_s), f"{names} is gone", every=0.05)
+        until(self.poll, max(GONE_TIMEOUT_S, grace_s + margin_s), f"{names} is gone", every=0.05)
 
-    def staying(self) -> list[Victim]:
+    def not_yet_terminating(self) -> list[Victim]:
         """Return the pods that were not terminating at the last poll."""
         return [victim for victim in self._victims if victim.instance not in self._ending]
 
-    def left(self) -> list[str]:
+    def still_existing(self) -> list[str]:
         """Return the names of the pods that still existed at the last poll."""
         return [victim.instance for victim in self._victims if victim.instance not in self._gone]
 
@@ -126,7 +126,7 @@ class Departures:
         """Return the proof that each is gone: its UID and the time bracket of its end. Only valid once all are gone."""
         first = next(span for span in self._ending.values() if span.earliest == self.t0)
         evidence = [self._evidence_of(victim) for victim in self._victims]
-        return {"victims": evidence, "bracket": bracket(first.earliest, first.latest)}
+        return {"victims": evidence, "bracket": time_bracket(first.earliest, first.latest)}
 
     def _evidence_of(self, victim: Victim) -> dict[str, Any]:
         ending, gone = self._ending[victim.instance], self._gone[victim.instance]
@@ -142,7 +142,7 @@ class Departures:
 
     def _poll_pod(self, victim: Victim) -> None:
         asking = time.monotonic_ns()
-        pod_state = state(self._target, victim)
+        pod_state = pod_state_of(self._target, victim)
         interval = Span(self._last_polled[victim.instance], time.monotonic_ns())
         self._last_polled[victim.instance] = asking
         if pod_state != "there":
@@ -165,14 +165,14 @@ class PodFault:
         FaultError if the fault must not be injected: once it is in the journal, reverting it would undo someone
         else's change.
         """
-        return [snapshot(self._target, instance) for instance in resolve(self._target, selector, seed)]
+        return [snapshot_pod(self._target, instance) for instance in resolve(self._target, selector, seed)]
 
     def revert(self, effect: Effect) -> None:
         """Do nothing: a deletion cannot be undone, and a rollout completes by itself."""
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return what the victims' workloads lack and which pods are still terminating."""
-        return down(self._target, victims)
+        return unrecovered_pods(self._target, victims)
 
 
 class PodDelete(PodFault):
@@ -192,12 +192,12 @@ class PodDelete(PodFault):
         """Delete every victim and return once the API no longer has any of these pods."""
         departures = Departures(self._target, victims)
         for victim in victims:
-            delete(self._target, victim, grace_s=0 if self._force else None)
+            delete_victim(self._target, victim, grace_s=0 if self._force else None)
         departures.until_gone()
         return Effect("pod-delete", victims, departures.t0, {**departures.proof(), "force": self._force})
 
 
-def delete(target: KubernetesTarget, victim: Victim, grace_s: int | None = None) -> None:
+def delete_victim(target: KubernetesTarget, victim: Victim, grace_s: int | None = None) -> None:
     """Delete a victim's pod, but no successor of the same name. Without `grace_s`, the pod's own period applies."""
     place = victim.place
     changes.delete_pod(target.api, place["namespace"], place["name"], place["uid"], grace_s)

@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 from chaosblink.faults.effect import FaultError, Needs
-from chaosblink.faults.isolate import FIRST_DROP_S, Isolate
+from chaosblink.faults.isolate import FIRST_DROP_TIMEOUT_S, Isolate
 from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
@@ -53,7 +53,7 @@ class PowerOff(Isolate):
         servers.check_clients()
         for network in servers.networks:
             network.prove_partition()
-            network.prove_drop(asked, FIRST_DROP_S)
+            network.prove_drop(asked, FIRST_DROP_TIMEOUT_S)
         return Span(asked, all_cut_at)
 
     def check_clients(self, _target: Target, instance: Instance) -> str:

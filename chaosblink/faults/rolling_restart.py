@@ -10,9 +10,9 @@ from functools import partial
 
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, WorkloadName, delete, workloads
+from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, WorkloadName, delete_victim, workloads_of
 from chaosblink.platforms.kubernetes import changes
-from chaosblink.platforms.kubernetes.listing import workload as progress
+from chaosblink.platforms.kubernetes.listing import workload_status as progress
 from chaosblink.recording.traits import Traits
 from chaosblink.waiting import Timeout, until
 
@@ -28,23 +28,23 @@ class RollingRestart(PodFault):
     def inject(self, victims: list[Victim]) -> Effect:
         """Restart the victims' workloads one after another and return once all their pods are new and ready."""
         departures = Departures(self._target, victims)
-        if not workloads(victims):
+        if not workloads_of(victims):
             self._delete_each(victims, departures)
-        for workload in workloads(victims):
-            changes.restart(self._target.api, *workload)
+        for workload in workloads_of(victims):
+            changes.restart_workload(self._target.api, *workload)
             what = f"{workload.name} is rolled out"
             until(partial(self._rolled_out, workload, departures), ROLLED_OUT_S, what, every=0.1)
         # a Deployment is rolled out once its new pods are ready; old ones may still be in their grace period
         try:
             departures.until_gone()
         except Timeout:
-            raise FaultError(f"rolling-restart: {', '.join(departures.left())} was not replaced") from None
-        done = [workload.name for workload in workloads(victims)]
+            raise FaultError(f"rolling-restart: {', '.join(departures.still_existing())} was not replaced") from None
+        done = [workload.name for workload in workloads_of(victims)]
         return Effect("rolling-restart", victims, departures.t0, {**departures.proof(), "rolled_out": done})
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return a line for each incomplete rollout, each server that is down, and each pod that still terminates."""
-        behind = [f"{each.name} is not rolled out" for each in workloads(victims) if not self._is_complete(each)]
+        behind = [f"{each.name} is not rolled out" for each in workloads_of(victims) if not self._is_complete(each)]
         return behind + super().residue(victims)
 
     def _delete_each(self, victims: list[Victim], departures: Departures) -> None:
@@ -57,11 +57,11 @@ class RollingRestart(PodFault):
 
         for victim in sorted(victims, key=is_leader):
             departures.poll()
-            delete(self._target, victim)
+            delete_victim(self._target, victim)
 
             def replaced(name: str = victim.instance) -> bool:
                 departures.poll()
-                return name not in departures.left() and component.redundant().ok
+                return name not in departures.still_existing() and component.redundant().ok
 
             until(replaced, LONGEST_GRACE_S + ROLLED_OUT_S, f"{victim.instance} is replaced", every=0.5)
 
@@ -71,5 +71,5 @@ class RollingRestart(PodFault):
         return self._is_complete(workload)
 
     def _is_complete(self, workload: WorkloadName) -> bool:
-        manifest = changes.workload(self._target.api, *workload)
+        manifest = changes.get_workload(self._target.api, *workload)
         return progress(manifest).whole

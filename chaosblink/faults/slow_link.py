@@ -15,16 +15,16 @@ from functools import partial
 from typing import Any
 
 from chaosblink import components
-from chaosblink.faults.effect import FaultError, Needs, Victim, whole_number
-from chaosblink.faults.links import FIRST_DROP_S
-from chaosblink.faults.local_network import ANSWER_S
+from chaosblink.faults.effect import FaultError, Needs, Victim, int_argument
+from chaosblink.faults.links import FIRST_PACKET_TIMEOUT_S
+from chaosblink.faults.local_network import ANSWER_TIMEOUT_S
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Leftover, Servers, Span, reworded
+from chaosblink.faults.verbs import Leftover, Servers, Span, rename_fault_in
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import script
+from chaosblink.platforms.hosts.shell import load_script
 from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import until
 
@@ -39,7 +39,7 @@ class Delay(ServerFault):
     name = "delay"
     leaves = (Leftover.RULES,)
     checks_clients = True
-    script = script("netem")
+    script = load_script("netem")
     traits = Traits(
         cards=(Card(place=5, arguments={"ms": 100}, not_on=("hosts", "kubernetes")),),
         builds_on=("isolate",),
@@ -51,16 +51,21 @@ class Delay(ServerFault):
 
     def __init__(self, target: Any, ms: int = 100) -> None:
         super().__init__(target)
-        self.settings = {"ms": whole_number("delay: ms", ms, 1, LONGEST_MS)}
+        self.settings = {"ms": int_argument("delay: ms", ms, 1, LONGEST_MS)}
 
     def variables(self, victim: Victim) -> dict[str, object]:
         """Return the variables of netem.sh, and the names of its functions that undo the delay and look for traces."""
-        return {**self.settings, "handle": _handle(victim), "link_undo": "remove_delay", "link_traces": "delay_traces"}
+        return {
+            **self.settings,
+            "handle": _qdisc_handle(victim),
+            "link_undo": "remove_delay",
+            "link_traces": "delay_traces",
+        }
 
     def prepare(self, servers: Servers) -> None:
         for network in servers.networks:
-            delayed_class = f"{_handle(network.victim)}:2"  # `add_queues` attaches netem to this tc class
-            network.plan_share([rules.OUTBOUND], queue=delayed_class)
+            delayed_class = f"{_qdisc_handle(network.victim)}:2"  # `add_queues` attaches netem to this tc class
+            network.plan_fraction([rules.OUTBOUND], queue=delayed_class)
             if lacking := network.run("lacks_netem"):
                 raise FaultError(f"{network.victim.instance} needs {lacking}")
             network.run("add_queues")
@@ -69,11 +74,11 @@ class Delay(ServerFault):
         applied = min(network.apply() for network in servers.networks)
         servers.check_clients()
         for network in servers.networks:
-            network.evidence |= first_delay(network.victim.instance, network.run)
+            network.evidence |= wait_for_delayed_packet(network.victim.instance, network.run)
         return applied
 
     def check_clients(self, target: Target, instance: Instance) -> str:
-        check_late(target, instance, self.settings["ms"])
+        check_answers_late(target, instance, self.settings["ms"])
         return ""
 
     def check_victims(self, victims: list[Victim], selector: str) -> None:
@@ -88,11 +93,11 @@ class Delay(ServerFault):
         try:
             lacking = server.in_network(server.network(), f"spared_devices=lo\n{cls.script}lacks_netem")
         except PlatformError as error:
-            return reworded(str(error), basic="isolate", name=cls.name)
+            return rename_fault_in(str(error), basic="isolate", name=cls.name)
         return f"{cls.name} of {server.name} needs {lacking}" if lacking else ""
 
 
-def _handle(victim: Victim) -> str:
+def _qdisc_handle(victim: Victim) -> str:
     """Return the handle of this fault's qdisc, so that its undo removes no other.
 
     It has four hex digits, and begins with 7 because the kernel's own handles start at 8001.
@@ -101,13 +106,13 @@ def _handle(victim: Victim) -> str:
     return f"7{token[:3]}"
 
 
-def first_delay(name: str, run: Callable[[str], str]) -> dict[str, int]:
+def wait_for_delayed_packet(name: str, run: Callable[[str], str]) -> dict[str, int]:
     """Wait until netem has passed on a packet, and return its count. `run` knows the functions of netem.sh."""
-    packets = until(lambda: int(run("delayed") or 0), FIRST_DROP_S, f"a packet of {name} is late", every=0.1)
+    packets = until(lambda: int(run("delayed") or 0), FIRST_PACKET_TIMEOUT_S, f"a packet of {name} is late", every=0.1)
     return {"delayed": packets}
 
 
-def check_late(target: Target, instance: Instance, ms: int) -> None:
+def check_answers_late(target: Target, instance: Instance, ms: int) -> None:
     """Raise FaultError if a server answers this machine in less than `ms`.
 
     A slow TCP handshake is proof enough. A fast one may come from a port forwarder, so we then time a real request.
@@ -115,7 +120,7 @@ def check_late(target: Target, instance: Instance, ms: int) -> None:
 
     def connect() -> None:
         with suppress(OSError):
-            socket.create_connection((instance.address, instance.port), ANSWER_S).close()
+            socket.create_connection((instance.address, instance.port), ANSWER_TIMEOUT_S).close()
 
     if not instance.port or _took_ms(connect) >= ms:
         return

@@ -10,10 +10,10 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from chaosblink import components
-from chaosblink.platforms.hosts.shell import Host, Shell, assigned, script
+from chaosblink.platforms.hosts.shell import Host, Shell, load_script, shell_assignments
 
 NO_SPACE = "error=ENOSPC"
-NOTES = {
+RECOVERY_NOTES = {
     "down": "was down after the fault, and had to be started again",
     "stuck": "was stuck after the fault, so the undo restarted it",
     "recovering": "did not work yet when the undo ended, and was left to recover",
@@ -23,32 +23,32 @@ _WITHIN_S = 90.0
 """The timeout of a shell function in seconds, which is more than `recover` takes."""
 
 
-class Undone(NamedTuple):
+class Restored(NamedTuple):
     """When a fault ended (ns), and what the user should know about its victims' return."""
 
     at: int
     notes: list[str]
 
 
-def notes(instance: str, states: Iterable[str]) -> list[str]:
+def recovery_notes(instance: str, states: Iterable[str]) -> list[str]:
     """Return a line for each remarkable result of `recover`."""
-    return [f"{instance} {NOTES[state]}" for state in states if state in NOTES]
+    return [f"{instance} {RECOVERY_NOTES[state]}" for state in states if state in RECOVERY_NOTES]
 
 
-def of_product(component: str) -> str:
+def product_functions(component: str) -> str:
     """Return the shell functions of a component's product; empty if the defaults suit it."""
     return components.KNOWN[component].disk.script if component in components.KNOWN else ""
 
 
-def functions(component: str) -> str:
+def disk_functions(component: str) -> str:
     """Return all shell functions about a component's disk."""
-    return script("storage") + of_product(component)
+    return load_script("storage") + product_functions(component)
 
 
-def ask(component: str, pids: Iterable[int], command: str, **variables: object) -> str:
+def run_disk_function(component: str, pids: Iterable[int], command: str, **variables: object) -> str:
     """Run a disk function for the local server with these `pids`, and return its output. A failure is ignored."""
-    definitions = assigned(roots=" ".join(map(str, pids)), **variables)
+    definitions = shell_assignments(roots=" ".join(map(str, pids)), **variables)
     definitions += 'all_pids() { with_descendants "$roots"; }\n'  # the functions find the server's processes by this
-    text = f"{script('timer')}{definitions}{functions(component)}{command} 2>/dev/null || :"
+    text = f"{load_script('timer')}{definitions}{disk_functions(component)}{command} 2>/dev/null || :"
     with Shell(Host()) as shell:  # a host without a name is this machine
         return shell.run(text, _WITHIN_S)

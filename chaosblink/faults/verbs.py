@@ -66,7 +66,7 @@ class Network(Protocol):
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
         """Plan to drop all packets, and note which peers it reaches. Leaves PARTITION."""
 
-    def plan_share(self, directions: list[Direction], percent: int = 100, queue: str = "") -> None:
+    def plan_fraction(self, directions: list[Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop this share of its packets, or to put them into a class of tc. Leaves RULES."""
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
@@ -115,7 +115,9 @@ class Servers(Protocol):
         """Call the fault's `check_clients` if a tunnel or forwarder may let the run's clients bypass the fault."""
 
 
-def first_drop(name: str, count: Callable[[], int | None], after: int, within: float, every: float) -> dict[str, int]:
+def wait_for_first_drop(
+    name: str, count: Callable[[], int | None], after: int, within: float, every: float
+) -> dict[str, int]:
     """Poll the drop counter of the server `name`, and return the proof with the interval of the first drop.
 
     `after` (ns) is when the rules were applied. `within` and `every` are in seconds.
@@ -137,6 +139,6 @@ def first_drop(name: str, count: Callable[[], int | None], after: int, within: f
     return {"dropped": packets, "first_drop_after": last_zero_at, "first_drop_before": time.monotonic_ns()}
 
 
-def reworded(why: str, basic: str, name: str) -> str:
+def rename_fault_in(why: str, basic: str, name: str) -> str:
     """Reword the refusal of a `basic` fault for one that builds on it: "isolate needs nft" becomes "lag needs nft"."""
     return name + why.removeprefix(basic) if why.startswith(basic) else why

@@ -1,1 +1,1 @@
-"""Inject faults and undo them: the journal, its guardian, and agents on other machines."""
+"""Injects faults and undoes them: the journal of faults, its guardian process, and the agents on other machines."""

@@ -13,14 +13,13 @@ from __future__ import annotations
 import datetime
 import logging
 import os
-import re
 import shlex
 import subprocess
 import tempfile
 import threading
 import time
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -28,39 +27,29 @@ from typing import Any
 
 from chaosblink.faults.effect import Victim
 from chaosblink.history import Event, append_records
-from chaosblink.injection.journal import ROUND, TO_USER, Entry, mark
+from chaosblink.injection.journal import Entry
+from chaosblink.injection.round_timeline import ROUND_VARIABLE, TO_USER, add_event
+from chaosblink.injection.server_output import redacted_tail
 from chaosblink.instances import Instance, PlatformError, authority
-from chaosblink.platforms import Target
 from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import Failed, last_words
+from chaosblink.platforms.hosts.shell import CommandFailed
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
-from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
-from chaosblink.system.redaction import LEFT_OUT, SHORTEST
 from chaosblink.waiting import Timeout, repeating_in_background, until
 
-WITHIN_S = 45.0
+RETRY_FOR_S = 45.0
 """Seconds for which the command is repeated until it succeeds, because the server may not listen yet."""
-KEY = re.compile(
-    r"(?=[\w+/=.-]*\d)"  # it has a digit,
-    r"(?<![\w+/=.-])"  # begins a word,
-    r"(?!/\w+/)"  # is no absolute path,
-    r"[\w+/=.-]{24,}"  # and is long
-)
-"""Matches a word that may be a key or a token."""
-KEY_VARIABLE = re.compile("(?i)key|share|pass|secret|token")
-"""Matches the names of environment variables whose values are removed from any output."""
 
 
 @contextmanager
-def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
+def running_after_restart(target: HostsTarget, victim: Victim) -> Iterator[None]:
     """Surround the restart of a victim on a host: run `after_start` afterwards, or report why the start failed."""
     server = server_of(victim.place["server"], victim.place["entry"])
     try:
         yield
-    except Failed as error:
+    except CommandFailed as error:
         tell_user(f"{victim.instance} did not come back: {error}")
         raise
     # A kill whose victim restarts at once is undone twice. This file keeps the command from running twice too.
@@ -74,9 +63,9 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
 
 
 @contextmanager
-def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
+def running_for_new_containers(target: FileTarget, timeline: Path) -> Iterator[None]:
     """Help each server whose container starts during a round. A kubelet or a controller decides when that is."""
-    if not (components := _components_to_help(target)):
+    if not (components := _components_with_command(target)):
         yield
         return
     seen_lives = {target.lifetime(instance) for instance in _instances_of(target, components)}
@@ -96,12 +85,12 @@ def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
         yield
 
 
-def after_undo(target: object, entry: Entry) -> None:
-    """Help the pods that a fault has restarted, as after a rollback. During a round, `attending_pods` does that."""
-    is_in_round = ROUND in os.environ
+def run_for_restarted_pods(target: object, entry: Entry) -> None:
+    """Help the pods that a fault has restarted, as after a rollback. A round watches its pods itself."""
+    is_in_round = ROUND_VARIABLE in os.environ
     if is_in_round or not isinstance(target, FileTarget):
         return
-    if not (components := _components_to_help(target)):
+    if not (components := _components_with_command(target)):
         return
     victim_names = {victim.instance for victim in entry.victims}
     fault_began = datetime.datetime.fromisoformat(entry.wall).timestamp() if entry.wall else 0
@@ -109,13 +98,13 @@ def after_undo(target: object, entry: Entry) -> None:
         for instance in _instances_of(target, components):
             if instance.name not in victim_names:
                 continue
-            life = until(partial(target.lifetime, instance), WITHIN_S, f"{instance.name} runs", every=0.5)
+            life = until(partial(target.lifetime, instance), RETRY_FOR_S, f"{instance.name} runs", every=0.5)
             has_restarted = life and life.started >= fault_began
             if has_restarted and (text := _run_in_pod(target, instance)):
                 tell_user(text)
 
 
-def _components_to_help(target: FileTarget) -> list[str]:
+def _components_with_command(target: FileTarget) -> list[str]:
     """Return the kinds of server that have the command and run in pods, which their `namespace` shows."""
     return [component for component, part in target.parts.items() if AFTER_START in part.written and part.namespace]
 
@@ -147,14 +136,14 @@ def _run_in_pod(target: Any, instance: Instance) -> str:
     def succeeds() -> bool:
         nonlocal why
         try:
-            target.output_of(instance, words, stdin, WITHIN_S)
+            target.output_of(instance, words, stdin, RETRY_FOR_S)
         except PlatformError as error:
             why = str(error)
             return False
         return True
 
     with suppress(Timeout):
-        until(succeeds, WITHIN_S, f"{AFTER_START} succeeds", every=0.5)
+        until(succeeds, RETRY_FOR_S, f"{AFTER_START} succeeds", every=0.5)
         return f"the suite has helped {instance.name} with {AFTER_START}"
     return f"{AFTER_START} of {instance.name} has failed: {redacted_tail(why, target)}"
 
@@ -163,16 +152,6 @@ def _command_words(command: str, name: str, instance: Instance) -> list[str]:
     """Split the user's command into words, and fill in `{name}` and `{address}`."""
     address = authority(instance.address, instance.port)
     return [each.replace("{name}", name).replace("{address}", address) for each in shlex.split(command)]
-
-
-def last_words_of_the_dead(target: Target, component: str) -> Iterator[str]:
-    """Yield the end of the log of each server of this kind that does not run."""
-    if not isinstance(target, HostsTarget):
-        return
-    for name, (its_component, server) in target.servers.items():
-        with suppress(PlatformError):
-            if its_component == component and not server.lifetime():
-                yield "; ".join(filter(None, (f"{name} is down", _end_of_log(server, target))))
 
 
 def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
@@ -192,54 +171,27 @@ def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=output,
-                    timeout=WITHIN_S,
+                    timeout=RETRY_FOR_S,
                     start_new_session=True,
                 )
             except OSError as error:
                 why = f"{words[0]} cannot be started: {error.strerror}"
                 return True
             except subprocess.TimeoutExpired:
-                why = f"it did not end within {WITHIN_S:g} s"
+                why = f"it did not end within {RETRY_FOR_S:g} s"
                 return True
             output.seek(0)
             why = f"exit code {code}: {output.read().decode(errors='replace')}" if code else ""
         return not code
 
     with suppress(Timeout):
-        until(ended, WITHIN_S, f"{AFTER_START} succeeds", every=0.5)
+        until(ended, RETRY_FOR_S, f"{AFTER_START} succeeds", every=0.5)
     return why
-
-
-def _end_of_log(server: HostedServer, target: HostsTarget) -> str:
-    """Return a sentence with the server's last output; empty if its host cannot provide that."""
-    with suppress(PlatformError):
-        if output := server.shell.run("if has last_output; then last_output; fi"):
-            return f"its last output was: {redacted_tail(output, target)}"
-    return ""
-
-
-def redacted_tail(output: str, target: FileTarget) -> str:
-    """Return the end of a program's output without the accounts' secrets, and without anything that may be a key."""
-    for secret in sorted(_secrets(target), key=len, reverse=True):
-        if len(secret) >= SHORTEST:
-            output = output.replace(secret, LEFT_OUT)
-    return last_words(KEY.sub(LEFT_OUT, without_secrets(output)))
-
-
-def _secrets(target: FileTarget) -> Iterable[str]:
-    """Return the secrets of the user's environment and of the accounts, and each single line of them."""
-    secrets = []
-    for name, value in environment.of_caller().items():
-        if KEY_VARIABLE.search(name):
-            secrets += value.split()
-    with suppress(PlatformError, OSError):  # the accounts may be in the container that is down
-        secrets += [service.value(name) for service in target.services().values() for name in service.files]
-    return [*secrets, *(line for secret in secrets for line in secret.splitlines())]
 
 
 def tell_user(text: str) -> None:
     """Show a line to the user: through the timeline during a round, and otherwise as a warning."""
-    if ROUND in os.environ:
-        mark("mark", {"text": text, TO_USER: True})
+    if ROUND_VARIABLE in os.environ:
+        add_event("mark", {"text": text, TO_USER: True})
     else:
         logging.getLogger(__name__).warning(text)

@@ -14,19 +14,19 @@ import time
 from contextlib import suppress
 
 from chaosblink import components
-from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
 from chaosblink.faults.switchover import LeaderChange
-from chaosblink.injection.journal import TO_USER, mark
+from chaosblink.injection.round_timeline import TO_USER, add_event
 from chaosblink.instances import MANAGED_ENDPOINT, Instance
 from chaosblink.platforms.file.place_keys import FAILOVER, FAILOVER_WITHIN
-from chaosblink.platforms.hosts.endpoint import only_leader
-from chaosblink.platforms.hosts.shell import last_words
+from chaosblink.platforms.hosts.endpoint import require_single_leader
+from chaosblink.platforms.hosts.shell import output_tail
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.selectors import resolve
 from chaosblink.system import environment, scalars
 from chaosblink.waiting import Timeout, until
 
-WITHIN_S = 300
+DEFAULT_TIMEOUT_S = 300
 """Seconds for the effect to show and the command to end, unless the entry has `failover_within`."""
 POLL_S = 0.25
 """Seconds between two polls. Each opens a new connection, so it reaches the server that is behind the endpoint now."""
@@ -42,7 +42,7 @@ class Failover(LeaderChange):
         """Return the selected endpoint as the only victim. Its `place` has what `inject` needs, and no process."""
         [endpoint] = resolve(self._target, selector, seed)
         entry = self._target.server(endpoint).entry
-        leader = only_leader(components.of(self._target, endpoint.component), endpoint)
+        leader = require_single_leader(components.of(self._target, endpoint.component), endpoint)
         place = {"component": endpoint.component, "leader": leader, "entry": entry}
         return [Victim(instance=endpoint.name, pid=0, started=0.0, processes={}, place=place)]
 
@@ -51,7 +51,7 @@ class Failover(LeaderChange):
         [victim] = victims
         component = victim.place["component"]
         entry = victim.place["entry"]
-        within_s = scalars.whole_duration(entry.get(FAILOVER_WITHIN, WITHIN_S))
+        within_s = scalars.whole_duration(entry.get(FAILOVER_WITHIN, DEFAULT_TIMEOUT_S))
         [endpoint] = self._target.instances(component)
         watch = _LeaderWatch(components.of(self._target, component), endpoint, old_leader=victim.place["leader"])
         has_command = FAILOVER in entry
@@ -59,7 +59,7 @@ class Failover(LeaderChange):
             _run_command(shlex.split(entry[FAILOVER]), entry["directory"], watch, within_s)
         else:
             request = f"start the failover of {entry[MANAGED_ENDPOINT]} now, within {within_s} s"
-            mark("mark", {"text": request, TO_USER: True})  # the run prints this at once
+            add_event("mark", {"text": request, TO_USER: True})  # the run prints this at once
             with suppress(Timeout):  # `evidence` decides what a timeout means
                 until(watch.sees_successor, within_s, "another server leads", every=POLL_S)
         allowed_outage_s = scalars.whole_duration(self._target.parts[component].back_within)
@@ -69,7 +69,7 @@ class Failover(LeaderChange):
             "signalled": watch.began,
             "last_answer": watch.last_answer,
             "victims": [{"instance": victim.instance, **evidence}],
-            "bracket": bracket(watch.began, watch.last_poll),
+            "bracket": time_bracket(watch.began, watch.last_poll),
         }
         return Effect(FAILOVER, victims, t0=watch.began, proof=proof)
 
@@ -151,7 +151,7 @@ def _run_command(words: list[str], directory: str, watch: _LeaderWatch, within_s
         code = process.poll()
         if code:
             output.seek(0)
-            message = last_words(output.read().decode(errors="replace"))
+            message = output_tail(output.read().decode(errors="replace"))
             raise FaultError(f"the command ended with exit code {code}" + (f": {message}" if message else ""))
     if code is None:
         remedy = f"let it end, and raise {FAILOVER_WITHIN}"

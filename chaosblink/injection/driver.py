@@ -2,7 +2,7 @@
 
 The run, `chaosblink rollback` and the guardian (which takes over if the run dies) all use these functions. The journal
 has one file (an entry) for each fault, which is open until the fault is proven undone. A fault's residue or traces are
-what remains of it, as lines for the user. `mark` adds an event to the timeline of the running experiment.
+what remains of it, as lines for the user. `add_event` adds an event to the timeline of the running experiment.
 """
 
 from __future__ import annotations
@@ -13,17 +13,17 @@ from typing import Any
 
 from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError
-from chaosblink.injection import journal
-from chaosblink.injection.journal import mark
+from chaosblink.injection import journal, round_timeline
+from chaosblink.injection.round_timeline import add_event
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.platforms.interface import Platform
 from chaosblink.recording import traits
 from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 
-def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> Fault:
+def create_fault(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> Fault:
     """Return the fault of that name for a target; FaultError if the target or the fault's arguments do not allow it.
 
     `ttl` (s) tells an agent on another machine when to undo the fault by itself.
@@ -31,10 +31,10 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
     return faults.driver_of(target).fault(name, arguments, ttl)
 
 
-HEAL_S = 30.0
+HEAL_TIMEOUT_S = 30.0
 """Seconds in which the traces of a reverted fault must vanish. The victims need only run, not be back in service."""
 _PODS_TAKE_LONGER = 4
-"""The factor on HEAL_S for pods. They must be scheduled and run their init containers, often many at once."""
+"""The factor on HEAL_TIMEOUT_S for pods. They must be scheduled and run their init containers, often many at once."""
 
 
 def undo(target: Platform, entry_file: Path) -> str:
@@ -42,17 +42,17 @@ def undo(target: Platform, entry_file: Path) -> str:
 
     No error when it is already undone. FaultError when something is left; the entry then stays open.
     """
-    with journal.exclusive(entry_file):
+    with journal.lock_entry(entry_file):
         entry = journal.load(entry_file)
         if not entry.open:
             return f"{entry.title}: was already undone"
         notes: list[str] = []
         remains = _revert(target, entry, notes)
         if remains:
-            mark("fault", entry.label("residue") | {"left": remains})
+            add_event("fault", entry.label("residue") | {"left": remains})
             journal.update(entry_file, status="failed", why="; ".join(remains))
         else:
-            mark("fault", entry.label("healed"))
+            add_event("fault", entry.label("healed"))
             journal.update(entry_file, status="reverted", why="; ".join(notes))
     if remains:
         raise FaultError(f"{entry.title}: something is left: {'; '.join(remains)}")
@@ -66,7 +66,7 @@ def end_hold(target: Platform, entry_file: Path) -> None:
     """
     entry = journal.load(entry_file)
     with suppress(PlatformError):
-        fault = of(target, entry.fault, entry.arguments, entry.ttl)
+        fault = create_fault(target, entry.fault, entry.arguments, entry.ttl)
         if hasattr(fault, "end_hold"):
             fault.end_hold(entry.victims)
 
@@ -77,44 +77,44 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
     This adds to `notes` what the user should know about the victims, such as a restart after a full disk.
     """
     try:
-        fault = of(target, entry.fault, entry.arguments, entry.ttl)
+        fault = create_fault(target, entry.fault, entry.arguments, entry.ttl)
         ended_at = None  # now
         if traits.of(entry.fault).disk and hasattr(fault, "restore"):
             # `restore` also waits for the servers to recover, so it says when the fault itself ended. `prompted` makes
             # them write meanwhile. It is imported late to keep a waiting guardian small, like `after_undo` below.
-            from chaosblink.injection.prompting import prompted
+            from chaosblink.injection.prompting import forcing_writes
 
-            with prompted(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
+            with forcing_writes(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
                 ended_at, recovery_notes = fault.restore(entry.effect())
                 notes.extend(recovery_notes)
         else:
             fault.revert(entry.effect())
-        mark("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended_at)
+        add_event("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended_at)
         for note in notes:
-            mark("mark", {"text": note, journal.TO_USER: True})
-        within = HEAL_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
+            add_event("mark", {"text": note, round_timeline.TO_USER: True})
+        within = HEAL_TIMEOUT_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
         until(lambda: not fault.residue(entry.victims), within, f"nothing is left of {entry.id}")
         has_platform_file = isinstance(target, Target) and target.parts
         if has_platform_file:  # which may name a command for restarted servers
-            from chaosblink.injection.after_start import after_undo
+            from chaosblink.injection.after_start import run_for_restarted_pods
 
-            after_undo(target, entry)
+            run_for_restarted_pods(target, entry)
     except (PlatformError, Timeout) as error:
-        return traces(target, entry) or [str(error)]
+        return residue_of(target, entry) or [str(error)]
     return []
 
 
-def traces(target: Platform, entry: journal.Entry) -> list[str]:
+def residue_of(target: Platform, entry: journal.Entry) -> list[str]:
     """Return what is left of one fault, one line each."""
     try:
-        return of(target, entry.fault, entry.arguments).residue(entry.victims)
+        return create_fault(target, entry.fault, entry.arguments).residue(entry.victims)
     except PlatformError as error:
         return [str(error)]
 
 
 def rollback(target: Target, selector: str = "") -> list[str]:
     """Like `undo_all`, but PlatformError if another run holds the platform."""
-    with holding(target):
+    with exclusive_use(target):
         return undo_all(target, selector)
 
 
@@ -145,5 +145,5 @@ def residue(target: Platform) -> list[str]:
         entry = journal.load(entry_file)
         if entry.open:
             lines.append(f"{entry.id} is still open ({entry.status})")
-        lines.extend(f"{entry.id}: {line}" for line in traces(target, entry))
+        lines.extend(f"{entry.id}: {line}" for line in residue_of(target, entry))
     return lines

@@ -9,14 +9,14 @@ from __future__ import annotations
 from contextlib import suppress
 
 from chaosblink.faults.effect import Fault, Victim
-from chaosblink.injection import driver, journal
+from chaosblink.injection import driver, journal, round_timeline
 from chaosblink.injection.injection import victims_of
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.selectors import name_of
+from chaosblink.platforms.selectors import selector_for
 from chaosblink.recording import traits
 
 
-def record(target: Target, selector: str = "") -> None:
+def record_lapsed_faults(target: Target, selector: str = "") -> None:
     """Mark the open faults that no longer hold. Call this just before their undo, with the same `selector`."""
     for entry in map(journal.load, journal.open_faults(target)):
         is_freeze_or_network_fault = {"pause", "isolate"} & {*traits.of(entry.fault).builds_on}
@@ -24,9 +24,9 @@ def record(target: Target, selector: str = "") -> None:
         if not (is_freeze_or_network_fault and entry.status == "injected" and is_selected):
             continue
         with suppress(PlatformError):  # if a host or an agent does not answer, the undo reports that
-            fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
+            fault = driver.create_fault(target, entry.fault, entry.arguments, entry.ttl)
             if escaped := [each.instance for each in entry.victims if _has_escaped(target, fault, each)]:
-                journal.mark("fault", entry.label("lapsed") | {"victims": escaped})
+                round_timeline.add_event("fault", entry.label("lapsed") | {"victims": escaped})
 
 
 def _has_escaped(target: Target, fault: Fault, victim: Victim) -> bool:
@@ -35,7 +35,7 @@ def _has_escaped(target: Target, fault: Fault, victim: Victim) -> bool:
     if still_in_place:
         return False
     with suppress(PlatformError):  # it is down
-        selectors = [name_of(instance) for instance in target.instances() if instance.name == victim.instance]
+        selectors = [selector_for(instance) for instance in target.instances() if instance.name == victim.instance]
         for selector in selectors:
             if any(current.life == victim.life for current in victims_of(fault, target, selector)):
                 return True  # it still has the same main process

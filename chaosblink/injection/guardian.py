@@ -2,7 +2,7 @@
 
 It runs in four ways:
 
-- `arm` and `watch`: as a detached process next to a run, for one fault.
+- `start_guardian` and `guard_fault`: as a detached process next to a run, for one fault.
 - `Guardian`: inside our agent on each Kubernetes node.
 - `outlive_the_run`: as the second container of a run's pod.
 - `removing_secrets`: after a run on the user's own servers, to remove that run's secrets from the state folder.
@@ -39,13 +39,13 @@ from chaosblink.waiting import Timeout, until
 PROGRAM: tuple[str, ...] = (sys.executable, "-P", "-m", "chaosblink.injection.guardian")
 ARMED = b"armed\n"
 """What a new guardian prints once it watches."""
-ARMED_S = 30.0
+START_TIMEOUT_S = 30.0
 """Seconds that a new guardian gets to print ARMED."""
-AGAIN_S = 5.0
+RETRY_EVERY_S = 5.0
 """Seconds between two attempts at a fault that could not be undone."""
-TRIES_S = 120.0
+RETRY_FOR_S = 120.0
 """How long a guardian keeps trying after the fault has expired."""
-POD_S = 80.0
+POD_UNDO_TIMEOUT_S = 80.0
 """Seconds that the second container has for the undo; less than the pod's grace period, after which it is killed."""
 AFTER_RUN = "--after-run"
 """The argument that makes the guardian remove a run's secrets."""
@@ -70,7 +70,7 @@ class Guardian:
         self._heard = heard
         self._last_tried: dict[Path, float] = {}
 
-    def heard(self) -> None:
+    def note_heartbeat(self) -> None:
         """Record a sign of life from the run."""
         self._heard = time.monotonic()
 
@@ -82,7 +82,7 @@ class Guardian:
         due = [
             entry_file
             for entry_file in due
-            if time.monotonic() - self._last_tried.get(entry_file, -math.inf) >= AGAIN_S
+            if time.monotonic() - self._last_tried.get(entry_file, -math.inf) >= RETRY_EVERY_S
         ]
         # Each undo waits for its victims to restart. Release the later faults' victims first, so that they start too.
         for entry_file in due[1:]:
@@ -96,7 +96,7 @@ class Guardian:
             self._last_tried[entry_file] = time.monotonic()
         return lines
 
-    def forget(self) -> None:
+    def remove_closed_entries(self) -> None:
         """Remove closed entries, so that the journal does not grow for ever."""
         for entry_file in journal.folder(self).glob("*.json"):
             if not journal.load(entry_file).open:
@@ -104,7 +104,7 @@ class Guardian:
                     file.unlink()
 
 
-def arm(entry_file: Path, program: tuple[str, ...] = ()) -> None:
+def start_guardian(entry_file: Path, program: tuple[str, ...] = ()) -> None:
     """Start a guardian for a journaled fault and return once it watches; FaultError when it does not.
 
     It is detached and has its own session, so that signals for the run do not reach it. `program` replaces `PROGRAM`.
@@ -119,7 +119,7 @@ def arm(entry_file: Path, program: tuple[str, ...] = ()) -> None:
         )
     assert process.stdout is not None
     with process.stdout as answer:
-        ready, _, _ = select.select([answer], [], [], ARMED_S)
+        ready, _, _ = select.select([answer], [], [], START_TIMEOUT_S)
         armed = bool(ready) and answer.readline() == ARMED
     if not armed:
         process.kill()
@@ -128,7 +128,7 @@ def arm(entry_file: Path, program: tuple[str, ...] = ()) -> None:
         raise FaultError(f"the guardian did not arm itself; see {entry_file.with_suffix('.log')}")
 
 
-def watch(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> None:
+def guard_fault(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> None:
     """Detach, print `armed`, and undo what is due until this fault is closed or its platform is gone."""
     entry = journal.load(entry_file)
     if os.fork():
@@ -144,7 +144,7 @@ def watch(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> 
             print(line, file=sys.stderr, flush=True)
         return not entry_file.exists() or not journal.load(entry_file).open
 
-    until(over, entry.left + TRIES_S, f"{entry.id} is undone", every=1.0)
+    until(over, entry.left + RETRY_FOR_S, f"{entry.id} is undone", every=1.0)
 
 
 @contextmanager
@@ -185,7 +185,7 @@ def _undo_time_left_s(state: Path) -> float:
     """Return for how many seconds a guardian may still try to undo a fault; 0 if none is open."""
     with suppress(FaultError, OSError):  # if we cannot read the journal, no guardian can
         faults = journal.open_faults(SimpleNamespace(state=state))
-        return max((journal.load(entry_file).left + TRIES_S for entry_file in faults), default=0)
+        return max((journal.load(entry_file).left + RETRY_FOR_S for entry_file in faults), default=0)
     return 0
 
 
@@ -197,7 +197,7 @@ def _remove_unless_held(state: Path, folders: Iterable[Path]) -> None:
                 shutil.rmtree(folder, ignore_errors=True)
 
 
-def _after_run(state: Path, *folders: Path) -> None:
+def _remove_secrets_after_undo(state: Path, *folders: Path) -> None:
     """Wait until the faults of a run that has ended are undone or given up, and remove its folders."""
     with suppress(Timeout):
         until(lambda: not _undo_time_left_s(state), _undo_time_left_s(state), "every fault is undone", every=1.0)
@@ -213,7 +213,7 @@ def outlive_the_run() -> None:
     def undo_everything() -> list[str]:
         return undo_all(open_target()) or ["no fault was left"]
 
-    undone = until(undo_everything, POD_S, "every fault is undone", every=2.0)  # repeats it after an error
+    undone = until(undo_everything, POD_UNDO_TIMEOUT_S, "every fault is undone", every=2.0)  # repeats it after an error
     print("\n".join(undone))
 
 
@@ -225,9 +225,9 @@ def main(*arguments: str, opened: Callable[[str], Platform] | None = None) -> in
     terminal.hide_secrets()
     try:
         if AFTER_RUN in arguments:
-            _after_run(*map(Path, arguments[1:]))
+            _remove_secrets_after_undo(*map(Path, arguments[1:]))
         elif arguments:
-            watch(Path(*arguments), opened)
+            guard_fault(Path(*arguments), opened)
         else:
             outlive_the_run()
     except (PlatformError, Timeout) as error:

@@ -19,28 +19,28 @@ from typing import Any, TypeVar
 
 from chaosblink import faults
 from chaosblink.faults import storage
-from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
+from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, time_bracket
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
 from chaosblink.faults.verbs import Leftover
 from chaosblink.injection import journal
-from chaosblink.injection.agent.partition import Places, own_addresses
+from chaosblink.injection.agent.partition import AddressesByName, own_addresses
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, keep_contact
+from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, start_heartbeat
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.selectors import resolve
 from chaosblink.recording import traits
 from chaosblink.waiting import until
 
-GONE = ("first_gone_at", "gone_at", "frozen_at")
-DROPPED = ("cut", "first_drop_after", "first_drop_before")
-MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
+_GONE_KEYS = ("first_gone_at", "gone_at", "frozen_at")
+_DROP_KEYS = ("cut", "first_drop_after", "first_drop_before")
+TIME_KEYS = ("asked", "signalled", "hit_before", *_GONE_KEYS, *_DROP_KEYS)
 """Keys of a proof with a time of the agent's clock; `pids_gone_at` has one per process."""
-ASKING_S = 10.0
-INJECTING_S = 60.0
-UNDOING_S = 90.0
+QUERY_TIMEOUT_S = 10.0
+INJECT_TIMEOUT_S = 60.0
+UNDO_TIMEOUT_S = 90.0
 """Seconds for which the run waits for an agent's answer to a query, an injection and an undo."""
 T = TypeVar("T")
 
@@ -55,7 +55,7 @@ class AgentFault:
         self._arguments = arguments
         if name not in (supported := traits.of_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
-        self._fault = faults.of(self._name, target, **arguments)  # never injected here, but it checks the arguments
+        self._fault = faults.create(self._name, target, **arguments)  # never injected here, but it checks the arguments
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
@@ -66,7 +66,7 @@ class AgentFault:
                 raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
             pods = [self._target.pod_reference(instance) for instance in instances if instance.node == node]
             lives = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
-            for pod, victim in zip(pods, map(journal.victim_of, lives), strict=True):
+            for pod, victim in zip(pods, map(journal.victim_from_json, lives), strict=True):
                 victims[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
         return [victims[instance.name] for instance in instances]
 
@@ -79,9 +79,9 @@ class AgentFault:
 
         def inject_on_node(agent: Agent, its_victims: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
-            keep_contact(agent)  # an agent undoes the faults of a silent run
+            start_heartbeat(agent)  # an agent undoes the faults of a silent run
             details = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
-            return agent.ask(self._name, self._request_body(its_victims) | details, INJECTING_S)
+            return agent.ask(self._name, self._request_body(its_victims) | details, INJECT_TIMEOUT_S)
 
         replies = self._each_node(victims, inject_on_node)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
@@ -89,7 +89,7 @@ class AgentFault:
         self._check_clients(victims)
         widest = max(reply.bracket_ns for reply in replies.values())
         entries = [entry for proof in proofs for entry in proof["victims"]]
-        merged = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
+        merged = {"victims": entries, "bracket": time_bracket(t0, t0 + widest)}
         return Effect(self._name, victims, t0, {**proofs[0], **merged, "agents": list(replies)})
 
     def revert(self, effect: Effect) -> None:
@@ -98,27 +98,31 @@ class AgentFault:
         held = [victim for victim in effect.victims if "server" in victim.place]
         stays_down = traits.holds_down(self._name, self._arguments)
         escaped = self._end_hold(held) if held and stays_down else []
-        self._ask_agents("undo", effect.victims, UNDOING_S)
+        self._ask_agents("undo", effect.victims, UNDO_TIMEOUT_S)
         if escaped:
             raise FaultError(f"{self._name}: {', '.join(escaped)} restarted although it should stay down")
 
-    def restore(self, effect: Effect) -> storage.Undone:
+    def restore(self, effect: Effect) -> storage.Restored:
         """Have every agent undo a disk fault, and return what they say about the victims."""
         asked = time.monotonic_ns()
-        replies = self._ask_agents("undo", effect.victims, 2 * UNDOING_S)
+        replies = self._ask_agents("undo", effect.victims, 2 * UNDO_TIMEOUT_S)
         # An agent's line joins its notes with other text, so look for each note that there can be.
         reported = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
-        possible = [note for victim in effect.victims for note in storage.notes(victim.instance, storage.NOTES)]
-        return storage.Undone(asked, [note for note in possible if note in reported])
+        possible = [
+            note
+            for victim in effect.victims
+            for note in storage.recovery_notes(victim.instance, storage.RECOVERY_NOTES)
+        ]
+        return storage.Restored(asked, [note for note in possible if note in reported])
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""
-        replies = self._ask_agents("residue", victims, ASKING_S)
+        replies = self._ask_agents("residue", victims, QUERY_TIMEOUT_S)
         return [line for reply in replies.values() for line in reply.result]
 
     def _end_hold(self, victims: list[Victim]) -> list[str]:
         """End the hold and wait out the kubelet's back-off; return the victims that had restarted before."""
-        replies = self._ask_agents("end-hold", victims, UNDOING_S)
+        replies = self._ask_agents("end-hold", victims, UNDO_TIMEOUT_S)
         until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
         return [name for reply in replies.values() for name in reply.result]
 
@@ -142,7 +146,7 @@ class AgentFault:
         all_addresses = {each.address for each in instances if each.address}
         return sorted(all_addresses - server_addresses)
 
-    def _peers(self, victims: list[Victim]) -> Places:
+    def _peers(self, victims: list[Victim]) -> AddressesByName:
         """Return the other servers of the victims' components, except those in the victims' own pods."""
         victim_names = {victim.instance for victim in victims}
         instances = self._target.instances()
@@ -183,7 +187,7 @@ def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
     """
     if isinstance(value, dict):
         return {
-            key: _on_our_clock(inner, reply, moment or key in MOMENTS or key == "pids_gone_at")
+            key: _on_our_clock(inner, reply, moment or key in TIME_KEYS or key == "pids_gone_at")
             for key, inner in value.items()
         }
     if isinstance(value, list):
@@ -202,12 +206,12 @@ class ClusterDriver(faults.Driver):
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == "switchover":
-            return faults.made(name, PodSwitchover, self.target, arguments | {"ttl": ttl})
+            return faults.create_from_class(name, PodSwitchover, self.target, arguments | {"ttl": ttl})
         if faults.needs(name) in (Needs.PROCESSES, Needs.NAMESPACES):
             return AgentFault(self.target, name, ttl, arguments)
         if "ttl" in inspect.signature(faults.class_of(name)).parameters:
-            return faults.of(name, self.target, ttl=ttl, **arguments)
-        return faults.of(name, self.target, **arguments)
+            return faults.create(name, self.target, ttl=ttl, **arguments)
+        return faults.create(name, self.target, **arguments)
 
     def victims(self, selector: str, seed: int | None) -> list[Victim]:
         return PodFault(self.target).victims(selector, seed)

@@ -3,8 +3,8 @@
 A selector such as `vault/leader` names the victims. The journal lets any process undo the fault, and the guardian is
 the process that does so if the run dies. A fault that cannot prove its effect is undone at once.
 
-`mark` adds an event to the timeline of the running experiment. `prompting` matters only for a full disk: it makes a
-server write, so that the server notices the fault.
+`add_event` adds an event to the timeline of the running experiment. `prompting` matters only for a full disk: it makes
+a server write, so that the server notices the fault.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim
 from chaosblink.injection import driver, guardian, journal, prompting
 from chaosblink.injection.driver import undo
-from chaosblink.injection.journal import mark
+from chaosblink.injection.round_timeline import add_event
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.interface import Platform
 from chaosblink.recording import traits as recording_traits
 from chaosblink.waiting import Timeout
 
-TTL_S = 180.0
+DEFAULT_TTL_S = 180.0
 """The default time to live: seconds after which the guardian undoes a fault.
 
 It is longer than an experiment waits for full redundancy, so that the undo never helps during a measurement.
@@ -35,7 +35,7 @@ def inject(
     target: Target,
     fault: str,
     selector: str,
-    ttl: float = TTL_S,
+    ttl: float = DEFAULT_TTL_S,
     seed: int | None = None,
     **arguments: Any,
 ) -> Effect:
@@ -46,15 +46,15 @@ def inject(
     """
     if why := faults.refusal(fault, target):
         raise FaultError(why)
-    prepared = driver.of(target, fault, arguments, ttl)
+    prepared = driver.create_fault(target, fault, arguments, ttl)
     try:
         victims = victims_of(prepared, target, selector, seed)
     except PlatformError as error:
         raise FaultError(f"{fault}: {error}") from None
-    if why := prompting.refusal(target, fault, [victim.instance for victim in victims]):
+    if why := prompting.why_disk_unaffected(target, fault, [victim.instance for victim in victims]):
         raise FaultError(why)
     entry = journal.plan(target, fault, arguments, selector, victims, ttl)
-    return carry_out(target, entry, arm=guardian.arm)
+    return inject_planned(target, entry, arm=guardian.start_guardian)
 
 
 def victims_of(fault: Fault, target: Any, selector: str, seed: int | None = None) -> list[Victim]:
@@ -67,19 +67,19 @@ def victims_of(fault: Fault, target: Any, selector: str, seed: int | None = None
     return faults.driver_of(target).victims(selector, seed)
 
 
-def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None]) -> Effect:
+def inject_planned(target: Platform, entry: journal.Entry, arm: Callable[[Path], None]) -> Effect:
     """Inject a journaled fault after `arm` has started its guardian; undo it before an error is raised."""
-    entry_file = journal.path(target, entry.id)
+    entry_file = journal.entry_path(target, entry.id)
     arm(entry_file)
     try:
-        fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
+        fault = driver.create_fault(target, entry.fault, entry.arguments, entry.ttl)
         traits = recording_traits.for_timeline(entry.fault)
-        with journal.exclusive(entry_file):
-            mark("fault", entry.label("injecting"))
-            with prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
+        with journal.lock_entry(entry_file):
+            add_event("fault", entry.label("injecting"))
+            with prompting.forcing_writes(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(entry_file, status="injected", t0=effect.t0, proof=effect.proof)
-            mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)  # it took effect
+            add_event("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)  # it took effect
     except (PlatformError, Timeout) as error:
         journal.update(entry_file, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, entry_file)})") from None

@@ -3,7 +3,7 @@
 With it, any process can undo a fault: the run itself, `chaosblink rollback`, or the guardian, which takes over when the
 run dies or the fault's time to live ends. An entry is open until the fault is proven undone.
 
-`mark` also records faults in the timeline of the current round, which is one execution of an experiment.
+`add_event` also records faults in the timeline of the current round, which is one execution of an experiment.
 """
 
 from __future__ import annotations
@@ -22,35 +22,13 @@ from typing import Any, Literal, Protocol
 import filelock
 
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.history import Event, append_records
 from chaosblink.platforms.interface import Platform
-from chaosblink.recording.files import TIMELINE
 from chaosblink.system import processes, text_files
 from chaosblink.system.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
 from chaosblink.system.state import write_private
 
-ROUND = "CHAOSBLINK_ROUND"
-"""Environment variable: the folder of the current round; unset outside a round."""
-GO = "CHAOSBLINK_GO"
-"""Environment variable: the path of a file. In a round, an experiment starts its method once this file exists."""
-TO_USER = "to_user"
-"""The key that is true in a `mark` whose text the round prints at once."""
-
-
-def awaited(go: Path) -> Path:
-    """Return the file that an experiment creates when the steady state holds and it waits for `go`."""
-    return go.with_name(f"{go.name}-awaited")
-
-
-def mark(kind: str, data: dict[str, Any], at: int | None = None) -> None:
-    """Append one event of `kind` (see chaosblink.history.Event); `at` is `time.monotonic_ns()`, now by default."""
-    folder = os.environ.get(ROUND)
-    if folder:
-        append_records(Path(folder) / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
-
-
 Status = Literal["planned", "injected", "reverted", "failed"]
-LOCK_S = 120.0
+LOCK_TIMEOUT_S = 120.0
 """Longer than any injection or revert takes; if a lock is held longer, its holder hangs."""
 _PRIVATE = ".private"
 """The suffix of the file beside an entry that holds its commands and secrets."""
@@ -66,8 +44,8 @@ class Journaled(Protocol):
 class Entry:
     """One fault on disk. `failed` means it could not be injected or undone, and something of it may be left.
 
-    `expires` is seconds on this boot's clock (CLOCK_BOOTTIME, which also runs while the machine sleeps); `boot` tells
-    one boot from another. `injector` is pid and start tick of the process that injects it; empty in old journals.
+    `expires` is seconds on this boot's clock (CLOCK_BOOTTIME, which also runs while the machine sleeps); `boot_id`
+    tells one boot from another. `injector` is pid and start tick of the process that injects it; empty in old journals.
     `t0` (ns) is its first effect, and `proof` the evidence. `why` has an error or the undo's notes, and `wall` is the
     wall-clock time at which it was planned.
     """
@@ -120,7 +98,7 @@ class Entry:
     @property
     def left(self) -> float:
         """Seconds until the fault expires; 0 after another boot, which ended every process and namespace."""
-        return max(0.0, self.expires - now()) if self.boot == boot() else 0.0
+        return max(0.0, self.expires - now()) if self.boot == boot_id() else 0.0
 
 
 def now() -> float:
@@ -128,7 +106,7 @@ def now() -> float:
     return processes.since_boot()
 
 
-def boot() -> str:
+def boot_id() -> str:
     """Return the kernel's id of this boot."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
@@ -154,15 +132,15 @@ def plan(
         victims=victims,
         ttl=ttl,
         expires=now() + ttl,
-        boot=boot(),
+        boot=boot_id(),
         wall=time.strftime("%Y-%m-%dT%H:%M:%S%z"),
         injector=f"{os.getpid()} {processes.started(os.getpid())}",
     )
-    save(path(target, entry.id), entry)
+    save(entry_path(target, entry.id), entry)
     return entry
 
 
-def path(target: Journaled, identity: str) -> Path:
+def entry_path(target: Journaled, identity: str) -> Path:
     """Return the file of the entry with this id."""
     return folder(target) / f"{identity}.json"
 
@@ -216,33 +194,33 @@ def load(entry_file: Path) -> Entry:
         text_files.check_format(content, Path(entry_file.name))
         with suppress(FileNotFoundError):  # the fault is closed, has no secrets, or is from an earlier release
             content |= json.loads(entry_file.with_suffix(_PRIVATE).read_text(encoding="utf-8"))
-        content["victims"] = [victim_of(victim) for victim in content["victims"]]
+        content["victims"] = [victim_from_json(victim) for victim in content["victims"]]
         return Entry(**content)
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise FaultError(f"{entry_file} is not a readable fault: {error}") from None
 
 
-def victim_of(content: dict[str, Any]) -> Victim:
+def victim_from_json(content: dict[str, Any]) -> Victim:
     """Return a victim from its JSON, where pids are strings; KeyError names a missing key."""
     ticks = {int(pid): int(tick) for pid, tick in content["processes"].items()}
     return Victim(content["instance"], content["pid"], content["started"], ticks, content.get("place", {}))
 
 
 def update(entry_file: Path, **changes: Any) -> Entry:
-    """Change some fields of an entry on disk; hold `exclusive` around it."""
+    """Change some fields of an entry on disk; hold `lock_entry` around it."""
     entry = replace(load(entry_file), **changes)
     save(entry_file, entry)
     return entry
 
 
 @contextmanager
-def exclusive(entry_file: Path) -> Iterator[None]:
+def lock_entry(entry_file: Path) -> Iterator[None]:
     """Lock a fault, so that run, guardian and rollback never inject or undo it at the same time."""
     try:
-        with filelock.FileLock(entry_file.with_suffix(".lock"), timeout=LOCK_S):
+        with filelock.FileLock(entry_file.with_suffix(".lock"), timeout=LOCK_TIMEOUT_S):
             yield
     except filelock.Timeout:
-        raise FaultError(f"{entry_file.stem} is held by another process for more than {LOCK_S:g} s") from None
+        raise FaultError(f"{entry_file.stem} is held by another process for more than {LOCK_TIMEOUT_S:g} s") from None
 
 
 def open_faults(target: Journaled) -> list[Path]:

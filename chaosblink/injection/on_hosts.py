@@ -13,11 +13,11 @@ from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError, Needs
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.switchover import ByCommand
-from chaosblink.faults.verbs import reworded
+from chaosblink.faults.verbs import rename_fault_in
 from chaosblink.injection import prompting
 from chaosblink.injection.at_endpoint import Failover
 from chaosblink.injection.hosted.fault import HostedFault
-from chaosblink.injection.hosted.wrapping import wrapped
+from chaosblink.injection.hosted.wrapping import hosted_class_for
 from chaosblink.platforms.file.place_keys import FAILOVER
 from chaosblink.recording import traits
 
@@ -36,7 +36,7 @@ class HostsDriver(faults.Driver):
         if self.target.parts.managed or (fault_class := _class_of(name)) is None:
             return str(self.target.cannot(name))
         basic = fault_class.builds_on
-        return reworded(self.target.cannot(basic), basic, name) if basic else ""
+        return rename_fault_in(self.target.cannot(basic), basic, name) if basic else ""
 
     def refusal_for(self, name: str, component: str) -> str:
         """Return why one component's servers do not allow a fault, for example because a host lacks a program."""
@@ -50,14 +50,16 @@ class HostsDriver(faults.Driver):
         for server in servers.values():
             if why := fault_class.refusal(server):
                 return why
-        return prompting.refusal(self.target, name, servers)  # for a full disk, the server must be able to write
+        return prompting.why_disk_unaffected(
+            self.target, name, servers
+        )  # for a full disk, the server must be able to write
 
     def warnings(self) -> list[str]:
         """Return, without repetitions, why faults are impossible for the servers that keep data.
 
         A fault that needs a consent of its own is left out, because checking for it may load kernel modules.
         """
-        stores = [component for component, part in self.target.parts.items() if part.entry.has_data]
+        stores = [component for component, part in self.target.parts.items() if part.product.has_data]
         if not stores:
             stores = [""]  # matches no server, but the refusals of the whole platform still apply
         names = [name for name in fault_names() if not traits.of(name).on_request]
@@ -66,10 +68,10 @@ class HostsDriver(faults.Driver):
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == FAILOVER and self.target.parts.managed:
-            return faults.made(name, Failover, self.target, arguments)
+            return faults.create_from_class(name, Failover, self.target, arguments)
         if (fault_class := _class_of(name)) is None:
             raise FaultError(self.target.cannot(name))
-        fault = faults.made(name, fault_class, self.target, arguments)
+        fault = faults.create_from_class(name, fault_class, self.target, arguments)
         assert isinstance(fault, HostedFault)
         fault.ttl = ttl
         return fault
@@ -91,4 +93,4 @@ def _class_of(name: str) -> type[HostedFault] | None:
     fault_class = faults.class_of(name)
     # The wrapper never calls the fault's own `inject`. A plug-in's subclass may do more there, so it is not wrapped.
     is_ours = fault_class.__module__.startswith("chaosblink.")
-    return wrapped(fault_class) if is_ours and issubclass(fault_class, ServerFault) else None
+    return hosted_class_for(fault_class) if is_ours and issubclass(fault_class, ServerFault) else None

@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from chaosblink import components
 from chaosblink.faults.effect import FaultError
-from chaosblink.faults.isolate import check_answers
+from chaosblink.faults.isolate import check_answers_clients
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import reach
 from chaosblink.platforms.hosts.client_side import ClientSide
@@ -106,7 +106,7 @@ class PartitionProof:
         from_victim, *from_peers = _map_in_parallel(NetworkView.connected_to, [victim, *peers])
         others = [each.instance for each in peers]
         for peer, connected in zip(peers, from_peers, strict=True):
-            routes += [*reach.routes(victim, peer, from_victim), *reach.routes(peer, victim, connected)]
+            routes += [*reach.direct_routes(victim, peer, from_victim), *reach.direct_routes(peer, victim, connected)]
             # A peer may use the victim's published port, and so pass for a spared client. If the clients are cut off
             # too, such a route proves nothing: the port's forwarder accepts, although nothing gets through.
             if not self._cuts_clients:
@@ -167,7 +167,7 @@ class PartitionProof:
         # A store, or a server that elects its leader, answers by itself. A proxy may be silent without the servers
         # behind it, so it need only accept a connection.
         if components.KNOWN[instance.component].leading or instance.component in electors:
-            check_answers(self._target, instance)
+            check_answers_clients(self._target, instance)
         elif not _accepts(instance, within=5):
             raise FaultError(f"the partition also cuts {instance.name} off from the run's clients")
 

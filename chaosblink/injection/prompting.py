@@ -21,11 +21,11 @@ from chaosblink.waiting import Timeout, until
 
 EVERY_S = 0.5
 """Seconds between two prompts."""
-NOTICES_S = 15.0
+AFTER_UNDO_S = 15.0
 """Seconds for which a server is still prompted after the undo."""
 
 
-def refusal(target: Any, fault: str, names: Collection[str]) -> str:
+def why_disk_unaffected(target: Any, fault: str, names: Collection[str]) -> str:
     """Return why a fault cannot affect one of these servers; empty if it can, or if the servers do not say."""
     with suppress(PlatformError, OSError):
         for name, disk in _disks(target, fault, names).items():
@@ -35,7 +35,7 @@ def refusal(target: Any, fault: str, names: Collection[str]) -> str:
 
 
 @contextmanager
-def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> Iterator[None]:
+def forcing_writes(target: Any, fault: str, names: Collection[str], is_full: bool) -> Iterator[None]:
     """Keep prompting the servers while a fault is injected or undone. A server that cannot be asked is left out.
 
     `is_full` is true for the injection. After the undo, this also waits until the servers write again.
@@ -65,7 +65,7 @@ def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> 
         thread.join()
     if not is_full:
         with suppress(Timeout):
-            until(have_noticed, NOTICES_S, "the servers write again", every=EVERY_S)
+            until(have_noticed, AFTER_UNDO_S, "the servers write again", every=EVERY_S)
 
 
 def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:

@@ -1,9 +1,9 @@
 """Breaks a leader, and then ends that fault or starts a second one when the failover reaches a chosen stage.
 
-The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. A `Staging` is the
-plan from an experiment's arguments, and a `Sighting` records that a stage was seen. `old` is the leader that is broken,
-and the candidate is the server that is being promoted. An elector is a server of another component that decides about
-the failover, as a Sentinel does. A fault is undone after `ttl` seconds at the latest.
+The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. A `StagedPlan` is
+the plan from an experiment's arguments, and a `StageSighting` records that a stage was seen. `old` is the leader that
+is broken, and the candidate is the server that is being promoted. An elector is a server of another component that
+decides about the failover, as a Sentinel does. A fault is undone after `ttl` seconds at the latest.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from typing import Protocol, runtime_checkable
 from chaosblink import components, faults
 from chaosblink.faults.effect import Effect, FaultError
 from chaosblink.history import STAGE_DETECTED, STAGE_ELAPSED, STAGE_EVENT, STAGE_PROMOTING
-from chaosblink.injection import driver, journal
+from chaosblink.injection import driver, journal, round_timeline
 from chaosblink.injection.injection import inject
-from chaosblink.injection.stages import Sighting, electors_of, peers_of, promoted
+from chaosblink.injection.stages import StageSighting, electors_of, peers_of, wait_for_promotion
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.platforms.selectors import SEED, name_of, resolve
+from chaosblink.platforms.selectors import SEED_VARIABLE, resolve, selector_for
 from chaosblink.recording import traits
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
@@ -30,12 +30,12 @@ REVERT = "revert"
 """As `Staging.then`: end the first fault instead of starting a second one."""
 CANDIDATE, FOLLOWER = "candidate", "follower"
 """The values of `Staging.whom`, the victim of the second fault."""
-WITHIN_S = 60.0
+STAGE_TIMEOUT_S = 60.0
 """Seconds for a failover to reach its stage, and the longest delay: three times the longest promised failover."""
 
 
 @dataclass(frozen=True, slots=True)
-class Staging:
+class StagedPlan:
     """What happens to the leader `victim` first, and what happens `delay_s` seconds after `stage`."""
 
     victim: str
@@ -65,8 +65,8 @@ class Staging:
         for argument, known in choices.items():
             if getattr(self, argument) not in known:
                 return f"{argument} takes {', '.join(known)}, not {getattr(self, argument)!r}"
-        if not 0 <= self.delay_s <= WITHIN_S:
-            return f"delay takes 0 to {WITHIN_S:g} seconds, not {self.delay_s:g}"
+        if not 0 <= self.delay_s <= STAGE_TIMEOUT_S:
+            return f"delay takes 0 to {STAGE_TIMEOUT_S:g} seconds, not {self.delay_s:g}"
         if self.then == REVERT:
             return _why_cannot_end(self.fault)
         if self.whom == CANDIDATE and self.stage in (STAGE_DETECTED, STAGE_ELAPSED):
@@ -96,11 +96,11 @@ def _why_cannot_end(fault: str) -> str:
 class ReadsLogs(Protocol):
     """A driver that follows a failover in the servers' logs, where it sees every stage."""
 
-    def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
+    def staged(self, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
         """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
 
 
-def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
+def inject_staged(target: Target, staging: StagedPlan, ttl: float) -> Effect:
     """Inject the first fault, react at the stage and record that; return the first fault's effect."""
     if why := staging.mistake or staging.refused_by(target):
         raise FaultError(why)
@@ -110,36 +110,36 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
     return _stage_by_roles(target, staging, old, ttl)
 
 
-def _stage_by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
+def _stage_by_roles(target: Target, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
     """Carry a staging through without logs, by polling the servers' roles."""
     lasting_arguments = traits.of(staging.fault).lasting  # the leader stays down, or there might be no failover
     stage_arguments = traits.at_a_stage(staging.fault)
     first = inject(target, staging.fault, staging.victim, ttl, seed=None, **stage_arguments, **lasting_arguments)
     if staging.stage == STAGE_ELAPSED:
-        sighting = Sighting(STAGE_ELAPSED, old, line="the fault", at=first.t0)
+        sighting = StageSighting(STAGE_ELAPSED, old, line="the fault", at=first.t0)
     else:
-        sighting = promoted(target, old, within=ttl)
+        sighting = wait_for_promotion(target, old, within=ttl)
     due = wait_until_due(sighting, staging)
     if staging.then == REVERT:
         # Revert first, to time just that. The full undo then checks for traces, and closes the journal's entry.
-        driver.of(target, staging.fault, first.arguments).revert(first)
-        record(staging, sighting, old, due, time.monotonic_ns())
-        driver.undo(target, journal.path(target, first.id))
+        driver.create_fault(target, staging.fault, first.arguments).revert(first)
+        record_stage(staging, sighting, old, due, time.monotonic_ns())
+        driver.undo(target, journal.entry_path(target, first.id))
     else:
         hit = second_victim(target, staging.whom, old, {sighting.stage: sighting})
-        second = inject(target, staging.then, name_of(hit), ttl, **traits.at_a_stage(staging.then))
-        record(staging, sighting, hit, due, second.t0)
+        second = inject(target, staging.then, selector_for(hit), ttl, **traits.at_a_stage(staging.then))
+        record_stage(staging, sighting, hit, due, second.t0)
     return first
 
 
-def wait_until_due(sighting: Sighting, staging: Staging) -> int:
+def wait_until_due(sighting: StageSighting, staging: StagedPlan) -> int:
     """Wait until the reaction is due, and return that moment."""
     due = sighting.at + int(staging.delay_s * 1e9)
     time.sleep(max(0.0, (due - time.monotonic_ns()) / 1e9))
     return due
 
 
-def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: int) -> None:
+def record_stage(staging: StagedPlan, sighting: StageSighting, hit: Instance, due: int, done: int) -> None:
     """Add the stage and the reaction to the round's timeline. `due` and `done` are its planned and real times (ns)."""
     event = {
         "stage": staging.stage,
@@ -150,10 +150,10 @@ def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: 
         "victims": [hit.name],
         "reaction_ms": round((done - due) / 1e6, 1),
     }
-    journal.mark(STAGE_EVENT, event, at=due)
+    round_timeline.add_event(STAGE_EVENT, event, at=due)
 
 
-def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
+def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, StageSighting]) -> Instance:
     """Return the victim of the second fault. `seen` has the sightings so far, by stage.
 
     It is the candidate if `whom` asks for that, and otherwise another follower. If the leader has only one follower,
@@ -169,5 +169,5 @@ def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sigh
         others = [each for each in peers if not candidate or each.name != candidate.name]
     else:
         others = electors_of(target, old)
-    seed = os.environ.get(SEED, "1")  # the run's seed, so that the choice can be repeated
+    seed = os.environ.get(SEED_VARIABLE, "1")  # the run's seed, so that the choice can be repeated
     return random.Random(seed).choice(others)

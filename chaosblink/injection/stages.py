@@ -19,12 +19,12 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until, wait_or_fail
 
-LED_S = 30.0
+NEW_LEADER_TIMEOUT_S = 30.0
 """Seconds to wait for a new leader. That is longer than any failure detector needs, in case the old one dies."""
 
 
 @dataclass(frozen=True, slots=True)
-class Sighting:
+class StageSighting:
     """A stage, the server that logged it, the line, and when it was logged (`time.monotonic_ns()`)."""
 
     stage: str
@@ -48,14 +48,14 @@ def electors_of(target: Target, leader: Instance) -> list[Instance]:
     return target.instances(name) if name else []
 
 
-def promoted(target: Target, old: Instance, within: float) -> Sighting:
+def wait_for_promotion(target: Target, old: Instance, within: float) -> StageSighting:
     """Wait until a peer answers as the leader, which needs no log; PlatformError if none does `within` seconds."""
     component = components.of(target, old.component)
 
-    def leader() -> Sighting | None:
+    def leader() -> StageSighting | None:
         for each in peers_of(target, old):
             if component.role(each) == component.leading:
-                return Sighting(STAGE_PROMOTING, each, f"it answers as {component.leading}", time.monotonic_ns())
+                return StageSighting(STAGE_PROMOTING, each, f"it answers as {component.leading}", time.monotonic_ns())
         return None
 
     missed = f"the failover did not reach the stage {STAGE_PROMOTING}"
@@ -82,17 +82,17 @@ def check_successor(target: Target, selector: str) -> None:
         way_to_hand_over(target, leader.component)  # raises if there is no command or signal for that
 
 
-def successor(target: Target, selector: str, old: str, every: float = 0.05) -> str:
+def wait_for_successor(target: Target, selector: str, old: str, every: float = 0.05) -> str:
     """Return the leader that replaces `old`, asking at intervals of `every` seconds; Timeout if there is none."""
 
     def other_leader() -> str:
         name = resolve(target, selector)[0].name
         return "" if name == old else name
 
-    return until(other_leader, LED_S, f"an instance other than {old} is {selector}", every=every)
+    return until(other_leader, NEW_LEADER_TIMEOUT_S, f"an instance other than {old} is {selector}", every=every)
 
 
-def redundant_again(target: Target, selector: str) -> None:
+def wait_until_redundant(target: Target, selector: str) -> None:
     """Wait until the selected component is redundant again; Timeout after a minute."""
     component = components.of(target, selector.partition("/")[0])
     until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)

@@ -12,12 +12,12 @@ from functools import partial
 
 from chaosblink import components, faults
 from chaosblink.faults.effect import Effect, FaultError
-from chaosblink.injection import driver, guardian, journal
-from chaosblink.injection.injection import carry_out, inject, victims_of
+from chaosblink.injection import driver, guardian, journal, round_timeline
+from chaosblink.injection.injection import inject, inject_planned, victims_of
 from chaosblink.injection.stages import peers_of
 from chaosblink.instances import Instance, one_line
 from chaosblink.platforms import Target
-from chaosblink.platforms.selectors import name_of, resolve
+from chaosblink.platforms.selectors import resolve, selector_for
 
 _SHORTEST_S, _LONGEST_S = 0.1, 60.0
 """The limits of the argument `seconds`."""
@@ -28,7 +28,7 @@ def pause_briefly(target: Target, selector: str, ttl: float, seconds: float) -> 
     _check_length(seconds)
     effect = inject(target, "pause", selector, ttl)
     _sleep_until(effect, seconds)
-    driver.undo(target, journal.path(target, effect.id))
+    driver.undo(target, journal.entry_path(target, effect.id))
     return effect
 
 
@@ -47,20 +47,20 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
         raise FaultError(f"lag needs one leader that has followers, and {selector} is none")
     # Journal the kill and start its guardian before the lag begins, because that takes seconds.
     arguments = {"stays_down": True}
-    kill_fault = driver.of(target, "kill", arguments, ttl)
-    victims = victims_of(kill_fault, target, selector=name_of(leader))
+    kill_fault = driver.create_fault(target, "kill", arguments, ttl)
+    victims = victims_of(kill_fault, target, selector=selector_for(leader))
     kill = journal.plan(target, "kill", arguments, selector, victims, ttl)
-    guardian.arm(journal.path(target, kill.id))
+    guardian.start_guardian(journal.entry_path(target, kill.id))
     try:
         lag = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
         proof = _prove_lag(component, leader, followers, lag, seconds)
     except Exception as error:  # client libraries raise their own types
         why = f"{leader.name} was not killed, because the lag is not proven: {one_line(error)}"
-        journal.mark("mark", {"text": why, journal.TO_USER: True})
+        round_timeline.add_event("mark", {"text": why, round_timeline.TO_USER: True})
         driver.undo_all(target, selector)
         raise FaultError(why) from None
-    journal.mark("mark", {"text": proof, journal.TO_USER: True})
-    return carry_out(target, kill, arm=lambda _: None)  # its guardian runs already
+    round_timeline.add_event("mark", {"text": proof, round_timeline.TO_USER: True})
+    return inject_planned(target, kill, arm=lambda _: None)  # its guardian runs already
 
 
 def _prove_lag(

@@ -1,7 +1,7 @@
 """The Chaos Toolkit action of `chaosblink watch`: lets the user's maintenance begin, and records what it does.
 
 The maintenance runs in another process, and reports through a folder, the mailbox. Its output goes to the round's
-timeline, with each server's version and start time before and after it. `mark` adds an event to that timeline.
+timeline, with each server's version and start time before and after it. `add_event` adds an event to that timeline.
 
 The timeline treats the maintenance as a fault, which is `injecting`, has `bitten` (taken effect), and is `reverted`.
 A store is *unseen*, or out of our sight, if the maintenance has moved it or locked us out (`sight`).
@@ -22,7 +22,7 @@ from chaosblink.activities import errors_fail_activity
 from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.history import MAINTENANCE, Tail
-from chaosblink.injection.journal import TO_USER, mark
+from chaosblink.injection.round_timeline import TO_USER, add_event
 from chaosblink.instances import Instance, PlatformError, Services, one_line
 from chaosblink.judgement.checkers.maintenance import OUTPUT, changes
 from chaosblink.maintenance import mailbox, output, unseen_stores
@@ -56,12 +56,12 @@ def watch(longest_s: float, redundant_within: float) -> None:
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
         before = _snapshot_servers(target)
-        mark(MAINTENANCE, {"before": before})
+        add_event(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
         listener = _MailboxListener(folder, _platform_secrets(target), services)
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
     for event in ("injecting", "bitten"):
-        mark("fault", fault | {"event": event}, listener.since)
+        add_event("fault", fault | {"event": event}, listener.since)
     with (
         repeating_in_background(
             partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
@@ -69,16 +69,16 @@ def watch(longest_s: float, redundant_within: float) -> None:
         repeating_in_background(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
     ):
         listener.listen(longest_s)
-        mark("fault", fault | {"event": "reverted"})
+        add_event("fault", fault | {"event": "reverted"})
         with suppress(PlatformError):  # the round's own reads report a place that does not answer
             _wait_until_redundant(target, redundant_within)
     with errors_fail_activity():
         _renew_certificates(services)
         after = _snapshot_servers(target)
-        mark(MAINTENANCE, {"after": after})
+        add_event(MAINTENANCE, {"after": after})
     # Only now do we know the victims: the servers that have changed. Their keys are COMPONENT/NAME.
     victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
-    mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
+    add_event("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
 
 
 def _wait_until_redundant(target: Target, within: float) -> None:
@@ -97,7 +97,9 @@ def _wait_until_redundant(target: Target, within: float) -> None:
         if why and now > reported_at + _REPORT_EVERY_S:
             reported_at = now
             left_s = within - (now - began)
-            mark("mark", {"text": f"waiting up to {left_s:.0f} s for every server to be back: {why}", TO_USER: True})
+            add_event(
+                "mark", {"text": f"waiting up to {left_s:.0f} s for every server to be back: {why}", TO_USER: True}
+            )
         why = _why_not_redundant(target, unseen)
         return not why
 
@@ -105,7 +107,7 @@ def _wait_until_redundant(target: Target, within: float) -> None:
     with repeating_in_background(look, _LOOK_EVERY_S), suppress(Timeout):
         until(redundant, within, "every server is back", every=0.2)
     for line in unseen_stores.unlisted_member_warnings(target, unseen):
-        mark("mark", {"text": f"warning: {line}", TO_USER: True})
+        add_event("mark", {"text": f"warning: {line}", TO_USER: True})
 
 
 def _why_not_redundant(target: Target, unseen: list[str]) -> str:
@@ -114,7 +116,7 @@ def _why_not_redundant(target: Target, unseen: list[str]) -> str:
         return probes.wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
     others = [components.of(target, name) for name in target.components() if components.store_for(name) not in unseen]
     why = "; ".join(line for each in others for line in each.troubles())
-    mark("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
+    add_event("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
     return why
 
 
@@ -161,8 +163,8 @@ class _MailboxListener:
                 text = "the maintenance did not report its start"
             else:
                 text = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
-            mark(MAINTENANCE, {"unfinished": text})
-        mark("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
+            add_event(MAINTENANCE, {"unfinished": text})
+        add_event("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
 
     def _read(self) -> None:
         messages = list(self._messages.new_lines(skip_torn=False))
@@ -181,9 +183,9 @@ class _MailboxListener:
                 self._offset = sent_at - message["at"]
             at = min(now, message["at"] + self._offset)
             if key == "line":
-                mark("mark", {"text": OUTPUT + text[:MAX_LINE_CHARS]}, at)
+                add_event("mark", {"text": OUTPUT + text[:MAX_LINE_CHARS]}, at)
             else:
-                mark(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
+                add_event(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
             self._ended |= key == "ends"
 
 
@@ -225,7 +227,7 @@ def _snapshot_server(target: Target, instance: Instance) -> dict[str, Any]:
         if life := server.lifetime() if server else target.lifetime(instance):
             facts |= {"pid": life.pid, "started": life.started, "id": life.id.partition("/")[0]}
         if isinstance(server, Container):
-            facts["image"] = server.inspected()["Config"].get("Image", "")
+            facts["image"] = server.inspect()["Config"].get("Image", "")
         elif in_cluster(target):
             facts["image"] = (target.member(instance).container or {}).get("image", "")
     with suppress(Exception):  # client libraries raise their own types

@@ -95,7 +95,7 @@ def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
             "errors": [*store.lockout_reasons],
         }
     # If we follow the user's own CA file, it is current. The user's applications then fail too, which is a real outage.
-    if _OTHER_CA.search(errors) and not rotation.is_followed(store.service.ca_file):
+    if _OTHER_CA.search(errors) and not rotation.has_source_file(store.service.ca_file):
         step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
             "why": f"ca.crt no longer fits the certificates of {store.server.title}; {step}",

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TypeGuard
 
 from chaosblink.components.target import Target
 from chaosblink.instances import Instance, Lifetime, PlatformError, server_name_at
-from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
+from chaosblink.platforms.interface import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE
 from chaosblink.system import plugins
 from chaosblink.system.environment import DESCRIPTION
 
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.target import KubernetesTarget
 
 __all__ = [
-    "CONTEXT",
+    "CONTEXT_VARIABLE",
     "DEFAULT_NAME",
-    "TARGET",
+    "TARGET_VARIABLE",
     "Instance",
     "Lifetime",
     "PlatformError",
@@ -45,7 +45,7 @@ def open_target(name: str | None = None) -> Target:
     names. It raises PlatformError if the platform does not exist, cannot be reached or does not allow chaos.
     """
     uses_platform_file = bool(os.environ.get(DESCRIPTION))
-    place = "file" if uses_platform_file else os.environ.get(TARGET, "local")
+    place = "file" if uses_platform_file else os.environ.get(TARGET_VARIABLE, "local")
     if place not in plugins.installed("places"):
         raise PlatformError(NAME_A_FILE)
     open_place = plugins.load("places", place)

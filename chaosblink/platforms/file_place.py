@@ -13,14 +13,14 @@ import os
 from pathlib import Path
 
 from chaosblink.platforms import Target
-from chaosblink.platforms.file_target import SUMMARY
+from chaosblink.platforms.file_target import SUMMARY_FILE
 from chaosblink.system.environment import DESCRIPTION
 
 
 def open_file(name: str) -> Target:
     """Return the target for the file's pods, or for its containers, machines and processes."""
     file = Path(os.environ[DESCRIPTION])
-    is_in_cluster = file.name != SUMMARY
+    is_in_cluster = file.name != SUMMARY_FILE
     if is_in_cluster:
         from chaosblink.platforms.kubernetes.described import open_cluster
 

@@ -23,14 +23,14 @@ from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import Target, logs
-from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file import path_keys, path_service, platform_file
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.system import redaction
 from chaosblink.system.state import write_private
 
-SUMMARY = "servers.json"
+SUMMARY_FILE = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
-_SECRET = re.compile(rf"{redaction.NAMED}|_input")
+_SECRET_NAME = re.compile(rf"{redaction.NAMED}|_input")
 """Matches the names of an account's secrets."""
 _MAY_HOLD_SECRETS = (*redaction.COMMANDS, "url", "body", READ_BACK_KEY, path_keys.LOGIN)
 """The settings of a service that are free text, and that are read with `Service.value`."""
@@ -61,12 +61,12 @@ class FileTarget(Target):
             return ""
         secrets = list(logs.secrets_of(self.services()))
         try:
-            return logs.cleaned(self._raw_log(instance, after), [*secrets, *self.own_secrets(instance)])
+            return logs.sanitize(self._raw_log(instance, after), [*secrets, *self.own_secrets(instance)])
         except PlatformError as error:
-            return logs.cleaned(f"[chaosblink: this log could not be read: {error}]", secrets)
+            return logs.sanitize(f"[chaosblink: this log could not be read: {error}]", secrets)
 
     def _raw_log(self, instance: Instance, after: float) -> str:  # noqa: ARG002
-        """Return the first `logs.READ` bytes that a server has logged since then."""
+        """Return the first `logs.MAX_FETCHED_BYTES` bytes that a server has logged since then."""
         return ""
 
     def own_secrets(self, instance: Instance) -> list[str]:  # noqa: ARG002
@@ -79,7 +79,7 @@ class FileTarget(Target):
             {component: service_of(part) for component, part in self.parts.items()}
         )
         for name, path in self.parts.paths.items():
-            services[USER_PATH_PREFIX + name] = path_keys.service_of(
+            services[USER_PATH_PREFIX + name] = path_service.service_of_path(
                 name, path, self._header_secret, self._private, self._directory
             )
         _remember_secrets(services)
@@ -109,7 +109,7 @@ class FileTarget(Target):
         # These variables change how clients verify TLS, and may be left from a platform that was opened before.
         for variable in (BY_ADDRESS, UNVERIFIED):
             os.environ.pop(variable, None)
-        os.environ.update(platform_file.environment(services))
+        os.environ.update(platform_file.client_environment(services))
         _remember_secrets(services)
         return services
 
@@ -117,7 +117,7 @@ class FileTarget(Target):
 def _remember_secrets(services: Services) -> None:
     """Keep the accounts' secrets out of this process's output. Their users and databases are no secrets."""
     for service in services.values():
-        for name in filter(_SECRET.search, service.files):
+        for name in filter(_SECRET_NAME.search, service.files):
             with suppress(OSError):  # the run has ended, and removed its accounts
                 for line in service.value(name).splitlines():
                     redaction.remember(line)

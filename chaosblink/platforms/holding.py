@@ -8,7 +8,7 @@ from chaosblink.platforms import Target
 from chaosblink.system.holder import is_held_for_us
 
 
-def holding(target: Target) -> AbstractContextManager[None]:
+def exclusive_use(target: Target) -> AbstractContextManager[None]:
     """Return a context that locks the platform against other runs; PlatformError if one has it already.
 
     If this process is a child of the run that has the lock, the context does nothing.

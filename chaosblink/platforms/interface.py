@@ -12,9 +12,9 @@ from typing import Protocol
 from chaosblink.instances import Instance, Lifetime
 
 DEFAULT_NAME = "blinkchamber"
-TARGET = "CHAOSBLINK_TARGET"
+TARGET_VARIABLE = "CHAOSBLINK_TARGET"
 """Environment: `local` (default), `kind` or `kubernetes`; `nodes` is for the node driver."""
-CONTEXT = "CHAOSBLINK_CONTEXT"
+CONTEXT_VARIABLE = "CHAOSBLINK_CONTEXT"
 """Environment: the kubeconfig's context that names the cluster; inside a cluster, the cluster's UID names it."""
 
 

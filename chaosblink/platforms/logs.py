@@ -1,7 +1,7 @@
 """Cleans the log of a user's server before it is stored with a run's results: bounded, and without secrets or data.
 
 Databases quote statements, rows and commands in their logs, and those may hold customers' data. The patterns below
-cover the plain, CSV and JSON logs of PostgreSQL, and the logs of Redis. `cleaned` is the entry point.
+cover the plain, CSV and JSON logs of PostgreSQL, and the logs of Redis. `sanitize` is the entry point.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from chaosblink.platforms.file import rotation
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.redaction import LEFT_OUT
 
-READ = 8_000_000
+MAX_FETCHED_BYTES = 8_000_000
 """The most bytes that are fetched of one server's log for one execution of an experiment."""
-KEPT = 500_000
+MAX_KEPT_CHARS = 500_000
 """The most characters that are kept of them: half from the beginning, where the fault is, and half from the end."""
 _LEVEL = r"\b(?:DEBUG\d?|INFO|NOTICE|WARNING|ERROR|LOG|FATAL|PANIC|HINT)"
 _MESSAGE = re.compile(rf"{_LEVEL}:  ")
@@ -35,16 +35,16 @@ _DATA_FOLLOWS = re.compile(
     re.DOTALL,
 )
 """After these words, a message quotes a statement or a command."""
-_NAMED = (
+_WORDS_BEFORE_NAME = (
     "relation|table|index|view|column|constraint|sequence|schema|database|user|role|host|address|server at|file"
     "|directory|segment|slot|standby|parameter|extension|function|type|socket|subscription|publication|point|worker"
 )
 """In a message, a quoted text after one of these words is a name and no user data."""
-_QUOTED = re.compile(rf'(?P<name>\b(?:{_NAMED}) "[^"\n]*"(?: changed to "[^"\n]*")?)|".*"|".*', re.DOTALL)
+_QUOTED = re.compile(rf'(?P<name>\b(?:{_WORDS_BEFORE_NAME}) "[^"\n]*"(?: changed to "[^"\n]*")?)|".*"|".*', re.DOTALL)
 """A name in quotes, or else a value. A value may contain quotes, so it reaches to the last one."""
-_CONTINUES = re.compile(r"(?:\S+ |.{0,100}?\]: (?:\[[\d-]+\] )?)?(?:\t|#011| {4})")
+_CONTINUATION_LINE = re.compile(r"(?:\S+ |.{0,100}?\]: (?:\[[\d-]+\] )?)?(?:\t|#011| {4})")
 """A further line of a message is indented, perhaps after the time or name that a collector has added."""
-_CSV = re.compile(rf"(?:\S+Z )?(?=\d{{4}}-[\d-]+ [\d:.]+ [^\s,]+,.*,{_LEVEL},\w{{5}},)")
+_CSV_RECORD = re.compile(rf"(?:\S+Z )?(?=\d{{4}}-[\d-]+ [\d:.]+ [^\s,]+,.*,{_LEVEL},\w{{5}},)")
 """Matches the start of a CSV record (a time, and later a level and an SQL state), and consumes a collector's time."""
 _CSV_LEVEL = 11
 _CSV_MESSAGE = 13
@@ -57,13 +57,13 @@ _CRASH_DETAILS = re.compile(
 """A crash report after its cause. It has the clients' commands, keys and dumps of memory."""
 
 
-def cleaned(log: str, secrets: Iterable[str]) -> str:
+def sanitize(log: str, secrets: Iterable[str]) -> str:
     """Return what may be kept of a log. It is cut only between lines, because half a secret would not be found."""
     without_crash_details = _CRASH_DETAILS.sub(r"\1", log)
     log = "\n".join(_lines_without_data(without_crash_details))
-    if len(log) > KEPT:
-        head = log[: KEPT // 2].rpartition("\n")[0]
-        tail = log[-KEPT // 2 :].partition("\n")[2]
+    if len(log) > MAX_KEPT_CHARS:
+        head = log[: MAX_KEPT_CHARS // 2].rpartition("\n")[0]
+        tail = log[-MAX_KEPT_CHARS // 2 :].partition("\n")[2]
         tail = tail.rpartition("\n")[0]  # READ may have cut the last line
         log = f"{head}\n[chaosblink: this log is too long, so parts are left out]\n{tail}"
     if not log.strip():
@@ -76,9 +76,9 @@ def _lines_without_data(log: str) -> Iterator[str]:
     lines = iter(log.split("\n"))
     in_data = False  # whether the previous line had data, which indented lines may continue
     for line in lines:
-        if in_data and _CONTINUES.match(line):
+        if in_data and _CONTINUATION_LINE.match(line):
             continue
-        if csv_prefix := _CSV.match(line):
+        if csv_prefix := _CSV_RECORD.match(line):
             line = line[: csv_prefix.end()] + _csv_as_line(line[csv_prefix.end() :], lines)
         elif (record := _json_without_data(line)) is not None:
             if record:
@@ -137,7 +137,9 @@ def secrets_of(services: Services) -> Iterator[str]:
     ]
     current = [service.value(name) for service, name in secret_files]
     # The user may have replaced a secret during the run.
-    rotated = [value for service, name in secret_files for value in rotation.other_values(service.files[name])]
+    rotated = [
+        value for service, name in secret_files for value in rotation.former_and_latest_values(service.files[name])
+    ]
     for content in dict.fromkeys(current + rotated):
         yield from (line for line in content.splitlines() if not line.startswith("-----"))  # no PEM delimiters
         with suppress(ValueError):

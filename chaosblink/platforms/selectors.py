@@ -15,9 +15,9 @@ from chaosblink import components
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 
-SEED = "CHAOSBLINK_SEED"
+SEED_VARIABLE = "CHAOSBLINK_SEED"
 """Environment variable: the seed with which one of several matching servers is chosen."""
-_OWN_NODE = "CHAOSBLINK_NODE"
+_OWN_NODE_VARIABLE = "CHAOSBLINK_NODE"
 """Environment variable: the node on which the run's clients are."""
 CONTROL_PLANE = "control-plane"
 """Selects the node with the cluster's API, not an instance. Only for faults of whole nodes."""
@@ -51,7 +51,7 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     candidates = _instances_of_set(selector, component, parts["set"])
     if parts["role"] in ("*", "any", "nearest"):
         if parts["role"] == "nearest":
-            on_own_node = [each for each in candidates if each.node == os.environ.get(_OWN_NODE)]
+            on_own_node = [each for each in candidates if each.node == os.environ.get(_OWN_NODE_VARIABLE)]
             candidates = on_own_node or candidates
         matching = [instance for instance in candidates if target.lifetime(instance)]
         roles = {i.name: "up" if i in matching else "down" for i in candidates}
@@ -65,18 +65,18 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
         _check_one_leader_per_set(selector, matching)
     if parts["role"] == "*":
         return matching
-    return _draw(matching, count=int(parts["count"] or 1), selector=selector, seed=seed)
+    return _choose_at_random(matching, count=int(parts["count"] or 1), selector=selector, seed=seed)
 
 
-def name_of(instance: Instance) -> str:
+def selector_for(instance: Instance) -> str:
     """Return the selector of one instance, whatever its role."""
     return f"{instance.component}/={instance.name}"
 
 
-def mistake(selector: str) -> str:
+def why_invalid(selector: str) -> str:
     """Return why a selector matches nothing on any platform; empty if it may match."""
     if AND in selector and all(map(_BY_NAME.fullmatch, selector.split(AND))):
-        return next(filter(None, map(mistake, selector.split(AND))), "")
+        return next(filter(None, map(why_invalid, selector.split(AND))), "")
     if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
         examples = "like vault/leader, redis/master@2 or vault/=vault-0"
         return f"{selector!r} is not a selector; write component/role or component/=name, {examples}"
@@ -93,13 +93,13 @@ def _resolve_names(target: Target, selector: str) -> list[Instance]:
     """Return the instances of a selector that names them, as in `vault/=vault-0 and vault/=vault-1`."""
     wanted = selector.split(AND)
     instances = target.instances()
-    known = [name_of(instance) for instance in instances]
+    known = [selector_for(instance) for instance in instances]
     for name in wanted:
         if name not in known:
-            of_same_component = [name_of(each) for each in instances if name.startswith(f"{each.component}/")]
+            of_same_component = [selector_for(each) for each in instances if name.startswith(f"{each.component}/")]
             choices = ", ".join(of_same_component or known)
-            raise SelectorError(mistake(selector) or f"{name} names no server; there are {choices}")
-    return [instance for instance in instances if name_of(instance) in wanted]
+            raise SelectorError(why_invalid(selector) or f"{name} names no server; there are {choices}")
+    return [instance for instance in instances if selector_for(instance) in wanted]
 
 
 def _instances_of_set(selector: str, component: components.Server, number: str | None) -> list[Instance]:
@@ -121,11 +121,11 @@ def _check_one_leader_per_set(selector: str, matching: list[Instance]) -> None:
         raise SelectorError(f"{selector}: {' and '.join(i.name for i in matching)} both claim it; wait until one does")
 
 
-def _draw(matching: list[Instance], count: int, selector: str, seed: int | None) -> list[Instance]:
+def _choose_at_random(matching: list[Instance], count: int, selector: str, seed: int | None) -> list[Instance]:
     """Choose `count` of the instances at random. The same seed and selector always give the same choice."""
     if len(matching) < count:
         raise SelectorError(f"{selector}: there are only {len(matching)} ({', '.join(i.name for i in matching)})")
     if seed is None:
-        seed = int(os.environ.get(SEED, "1"))
+        seed = int(os.environ.get(SEED_VARIABLE, "1"))
     chosen = random.Random(f"{seed} {selector}").sample(matching, count)
     return sorted(chosen, key=lambda instance: instance.name)

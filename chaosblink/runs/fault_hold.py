@@ -16,12 +16,12 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from chaosblink.history import Event, Tail
-from chaosblink.injection.journal import awaited
+from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
-from chaosblink.platforms.file.method_settings import BOUNDS_HELD
+from chaosblink.platforms.file.method_settings import HOLD_FACTOR
 from chaosblink.recording import round_folder
 from chaosblink.recording.files import HOLD, TIMELINE
 from chaosblink.runs import for_pytest
@@ -62,7 +62,7 @@ class FaultHold:
         Every other call returns an empty list.
         """
         now = time.monotonic_ns()
-        if self.ended or now < self._next_look or not awaited(self._folder / HOLD).exists():
+        if self.ended or now < self._next_look or not waiting_file_for(self._folder / HOLD).exists():
             return []
         self._next_look = now + int(LOOK_EVERY_S * 1e9)
         if not self._asked_at:
@@ -86,7 +86,7 @@ class FaultHold:
         self._asked_at = now
         if self._patience_s is None:
             first_hit = min((hit.at for hit in hits), default=now)
-            overdue = first_hit + BOUNDS_HELD * int(self._bound_s * 1e9)
+            overdue = first_hit + HOLD_FACTOR * int(self._bound_s * 1e9)
         else:
             overdue = now + int(self._patience_s * 1e9)
         self._deadline = max(now, overdue) + self._proof_ns

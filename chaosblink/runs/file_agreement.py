@@ -100,7 +100,7 @@ def address_problems(target: FileTarget, kind: str) -> Iterator[str]:
     ]
     for owner in sorted(set.intersection(*owners_of_each_address)):
         remedy = "name a proxy or an address that follows the leader"
-        if entry.entry.has_data:
+        if entry.product.has_data:
             all_addresses = ", ".join(f'"{address}"' for address in names_by_address)
             remedy += f", or list every server: `service: [{all_addresses}]`"
         yield f"{kind}: the service is {owner}'s own address, so it would die with that server; {remedy}"
@@ -117,11 +117,11 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
         own_names |= {name for name in instance.known_as.split(",") if not re.fullmatch(_IP_ADDRESS, name)}
         return port == instance.port and host in own_names
 
-    inspection = server.inspected()
+    inspection = server.inspect()
     exposed = inspection["NetworkSettings"].get("Ports") or {}  # the keys look like `5432/tcp`
     container_ports = [int(name.partition("/")[0]) for name in exposed]
-    host_ports = {published[1] for each in container_ports if (published := engine.published(inspection, each))}
-    if host in engine.of_networks(inspection, *engine.ADDRESSES):  # the container's own IP address
+    host_ports = {published[1] for each in container_ports if (published := engine.published_address(inspection, each))}
+    if host in engine.network_values(inspection, *engine.ADDRESS_KEYS):  # the container's own IP address
         return True
     both_are_loopback = {host, instance.address} <= {"127.0.0.1", "::1"}
     return (host in own_names or both_are_loopback) and port in {instance.port, *host_ports}

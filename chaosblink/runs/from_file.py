@@ -30,16 +30,16 @@ from chaosblink.experiments.options import Options
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
-from chaosblink.injection.injection import TTL_S
+from chaosblink.injection.injection import DEFAULT_TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, fault_names
 from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.judgement.deciding.outcome_rules import BROKEN
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.file.platform_file import Parts, seconds
+from chaosblink.platforms.file.platform_file import Parts, parse_seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent, locks
-from chaosblink.platforms.hosts.target import HostsTarget, state_of
+from chaosblink.platforms.hosts.target import HostsTarget, state_folder_of
 from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.rule_results import FAIL
@@ -111,7 +111,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     injects = not isinstance(chosen[0], Maintenance)
     with _prepared_target(file, parts, progress, injects) as target:
         if injects:
-            consent.obtain(target, yes, _longest_ttl_s(chosen), _possible_faults(chosen))
+            consent.require_for_faults(target, yes, _longest_ttl_s(chosen), _possible_faults(chosen))
         resolver.raise_if_refused(chosen, target, options)
         return _check_and_run(target, chosen, options, progress, earlier)
 
@@ -130,7 +130,7 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
 
         return from_job.check(name, file, parts, progress, yes)
     if not parts.in_cluster:
-        consent.to_requests(parts, state_of(file), yes)
+        consent.require_for_requests(parts, state_folder_of(file), yes)
     in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _prepared_target(file, parts, progress)
     with in_use as target:
         default_experiments = resolver.choose(Options(), target.parts).possible
@@ -218,8 +218,8 @@ def _prepared_target(file: Path, parts: Parts, progress: Progress, injects: bool
     with _locked_target(file, usable_entries(parts, progress), locustfiles.files_to_pack(file, parts)) as target:
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
-        Guardian(target.state, lambda: target).forget()  # drops the undone faults from the journal
-        with locks.of_servers(target):  # first, because another run may have stopped a server
+        Guardian(target.state, lambda: target).remove_closed_entries()  # drops the undone faults from the journal
+        with locks.lock_servers(target):  # first, because another run may have stopped a server
             target.check_found(injects)
             target.services()
             yield target
@@ -241,7 +241,7 @@ def _longest_ttl_s(chosen: list[Experiment]) -> float:
     providers = [step.get("provider", {}) for each in chosen for step in each.content.get("method", ())]
     faults = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
     try:
-        return max((float(each.get("arguments", {}).get("ttl", TTL_S)) for each in faults), default=0)
+        return max((float(each.get("arguments", {}).get("ttl", DEFAULT_TTL_S)) for each in faults), default=0)
     except (TypeError, ValueError):
         return 0
 
@@ -253,14 +253,14 @@ def _worst_case_duration_s(chosen: list[Experiment], parts: Parts, rounds: int |
         part = parts.get(each.component)
         if part is None:  # it is not about one entry, but may take away any server
             return each.seconds + AROUND_FAULT_S
-        return each.storm_s + seconds(part.back_within) + seconds(part.redundant_within) + AROUND_FAULT_S
+        return each.storm_s + parse_seconds(part.back_within) + parse_seconds(part.redundant_within) + AROUND_FAULT_S
 
     return sum((rounds or each.rounds) * round_s(each) for each in chosen)
 
 
 def _report_subject(parts: Parts) -> str:
     """Return the platform's name in the report's title: that of its store if it has only one."""
-    titles = [components.KNOWN[kind].title for kind, part in parts.items() if part.entry.has_data]
+    titles = [components.KNOWN[kind].title for kind, part in parts.items() if part.product.has_data]
     return f"your {titles[0] if len(titles) == 1 else 'platform'}"
 
 

@@ -24,11 +24,11 @@ from chaosblink.experiments.refusals import UnopenedCluster
 from chaosblink.experiments.variables import var_file_for_pod
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.hosts import consent
-from chaosblink.platforms.hosts.target import state_of
-from chaosblink.platforms.kubernetes import described, described_rights
+from chaosblink.platforms.hosts.target import state_folder_of
+from chaosblink.platforms.kubernetes import described_rights, file_objects
 from chaosblink.platforms.kubernetes.api import Api, connect
-from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
-from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
+from chaosblink.platforms.kubernetes.job import USER_FILES_FOLDER, DescribedJob
+from chaosblink.platforms.kubernetes.names import GRANTED_FILE, WITHOUT_RULES_FILE
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording import traits
 from chaosblink.runs import jobs, locustfiles, rule_verdicts, run_folder
@@ -65,7 +65,7 @@ def run(
     files |= locustfiles.files_to_pack(file, parts)
     var_files = _packed_var_files(options)
     files |= var_files  # they may hold secrets, so they travel in the Job's Secret
-    options = replace(options, var_files=tuple(str(FILES / path) for path in var_files))
+    options = replace(options, var_files=tuple(str(USER_FILES_FOLDER / path) for path in var_files))
 
     api = connect(name)
     platform_options, granted = _check_rights_and_pods(api, parts, file)
@@ -74,11 +74,11 @@ def run(
 
     folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     if options.experiments:
-        names_in_pod = tuple(str(FILES / each.file.name) if each.has_file else each.name for each in chosen)
+        names_in_pod = tuple(str(USER_FILES_FOLDER / each.file.name) if each.has_file else each.name for each in chosen)
         options = replace(options, experiments=names_in_pod)
-    files[GRANTED] = " ".join(granted).encode()
+    files[GRANTED_FILE] = " ".join(granted).encode()
     if not (with_rules and rule_verdicts.are_wanted()):
-        files[WITHOUT_RULES] = b""  # this empty file tells the pod to skip the conformance rules
+        files[WITHOUT_RULES_FILE] = b""  # this empty file tells the pod to skip the conformance rules
     arguments = [f"--name={file.stem}", *options.arguments()]
     if is_verbose():
         arguments.append("--verbose")
@@ -97,10 +97,10 @@ def _packed_var_files(options: Options) -> dict[str, bytes]:
 
 def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
     """Try the file in a Job, and return the exit code."""
-    files = locustfiles.files_to_pack(file, parts) | {GRANTED: b""}
+    files = locustfiles.files_to_pack(file, parts) | {GRANTED_FILE: b""}
     api = connect(name)
     platform_options, _ = _check_rights_and_pods(api, parts, file)
-    consent.to_requests(parts, state_of(file), yes, api.cluster)
+    consent.require_for_requests(parts, state_folder_of(file), yes, api.cluster)
     job = DescribedJob(
         api,
         usable_entries(parts, progress),
@@ -117,10 +117,10 @@ def rollback(name: str, file: Path, parts: Parts) -> int:
     """Undo the leftovers in a Job, and return the exit code."""
     api = connect(name)
     platform_options = _platform_options(api, file)
-    granted = described_rights.guard(
+    granted = described_rights.require_allowed(
         api, parts, platform_options
     )  # a fault may keep the pods away, so they are not checked
-    files = {GRANTED: " ".join(granted).encode()}
+    files = {GRANTED_FILE: " ".join(granted).encode()}
     job = DescribedJob(
         api, usable_entries(parts), arguments=[], options=platform_options, folder="", command="rollback", files=files
     )
@@ -133,8 +133,8 @@ def _check_rights_and_pods(api: Api, parts: Parts, file: Path) -> tuple[str, lis
     Return the options that select cluster and file, and the further rights that `allow --also` has granted.
     """
     platform_options = _platform_options(api, file)
-    granted = described_rights.guard(api, parts, platform_options)
-    described.check(api, parts)
+    granted = described_rights.require_allowed(api, parts, platform_options)
+    file_objects.check_objects_exist(api, parts)
     return platform_options, granted
 
 

@@ -14,10 +14,10 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.history import Tail, read_events, read_final_reads
-from chaosblink.injection import after_start
+from chaosblink.injection import after_start, server_output
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
-from chaosblink.platforms.file.platform_file import seconds
+from chaosblink.platforms.file.platform_file import parse_seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.files import FINAL_READS, TIMELINE
 from chaosblink.recording.round_facts import RoundFacts
@@ -45,7 +45,7 @@ def checking_health(target: Target, folder: Path, weakened: bool, progress: Prog
             _wait_until_healthy(target, component, progress)
     ignored_errors = (OSError, ValueError, PlatformError)
     reporting = repeating_in_background(_LongWaitReporter(target, folder, progress).tell, 1.0, *ignored_errors)
-    with reporting, after_start.attending_pods(target, folder / TIMELINE):
+    with reporting, after_start.running_for_new_containers(target, folder / TIMELINE):
         yield
 
 
@@ -81,7 +81,7 @@ def not_back_facts(target: Target, folder: Path) -> RoundFacts:
 
 def _wait_until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
     servers = components.of(target, component)
-    within = seconds(target.parts[component].redundant_within)
+    within = parse_seconds(target.parts[component].redundant_within)
     why = ""
     announced = False
 
@@ -104,7 +104,7 @@ def _wait_until_healthy(target: FileTarget, component: str, progress: Progress) 
 def _with_advice(target: FileTarget, component: str, why: str) -> str:
     """Return why a component is not in service, with advice and the last output of its dead servers."""
     advice = components.KNOWN[component].advice().help_for(why)
-    last_output = after_start.last_words_of_the_dead(target, component)
+    last_output = server_output.logs_of_down_servers(target, component)
     return "; ".join(filter(None, (why or "it does not answer", advice, *last_output)))
 
 

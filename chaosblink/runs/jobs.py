@@ -9,8 +9,8 @@ import click
 
 from chaosblink.maintenance import mailbox
 from chaosblink.platforms.kubernetes.api import Api
-from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
+from chaosblink.platforms.kubernetes.run_volume import open_run_volume
 from chaosblink.runs import run_folder
 from chaosblink.system.interrupts import undisturbed
 
@@ -46,9 +46,9 @@ def follow(
 
 def fetch(api: Api, image: str, name_prefix: str, progress: Progress) -> list[Path]:
     """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
-    with reader(api, image) as volume:
+    with open_run_volume(api, image) as volume:
         chosen = [run for run in volume.runs() if run.startswith(name_prefix)]
-        downloaded = [volume.bring(run, run_folder.RUNS) for run in chosen]
+        downloaded = [volume.download(run, run_folder.RUNS) for run in chosen]
     for place in downloaded:
         progress(f"run folder: {place}")
     return downloaded

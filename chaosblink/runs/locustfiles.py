@@ -21,13 +21,13 @@ from typing import Any
 from chaosblink.clients import locust
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.platforms.file.platform_file import Parts
-from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
+from chaosblink.platforms.kubernetes.names import GRANTED_FILE, WITHOUT_RULES_FILE
 from chaosblink.runs.background_clients import LOCUSTFILE
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.text_files import FileError
 
-RESERVED_NAMES = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
+RESERVED_NAMES = ("platform", GRANTED_FILE, WITHOUT_RULES_FILE, LOCUSTFILE)
 """The names of the run's own files in its pod."""
 ENDS_WITHIN_S = 90.0
 """Seconds after which a trial that has not ended counts as blocked."""

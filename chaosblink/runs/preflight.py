@@ -37,9 +37,9 @@ from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.instances import Instance, PlatformError, one_line, raise_if_any
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file.path_keys import LOGIN
-from chaosblink.platforms.file.platform_file import seconds
+from chaosblink.platforms.file.platform_file import parse_seconds
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.hosts.endpoint import only_leader
+from chaosblink.platforms.hosts.endpoint import require_single_leader
 from chaosblink.runs import file_agreement, locustfiles, scratch, scratch_ledger
 from chaosblink.runs.background_clients import users_locustfile
 from chaosblink.waiting import Timeout
@@ -150,9 +150,9 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> ComponentChec
             else:
                 [leader] = (one for one in instances if servers.role(one) == servers.leading)
             if target.parts.managed:  # a managed service's endpoint must lead to its leader
-                only_leader(servers, leader)
+                require_single_leader(servers, leader)
             _remove_leftover_data(target, kind, checked)
-            demand = Demand(run_s, seconds(target.parts[kind].back_within))
+            demand = Demand(run_s, parse_seconds(target.parts[kind].back_within))
             _check_store(target, spec, leader, demand, checked)
         if not checked.problems:
             checked.warnings += member_warnings
@@ -275,7 +275,7 @@ def _check_application(target: FileTarget, progress: Callable[[str], None]) -> l
             else:
                 progress(f"{name}: answers as expected")
     if locustfile := users_locustfile():
-        outage_bounds_s = [seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)]
+        outage_bounds_s = [parse_seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)]
         problems += locustfiles.trial_problems(locustfile, min(outage_bounds_s, default=30), progress)
     return problems
 

@@ -35,7 +35,7 @@ def recording_redundancy(
     if not (isinstance(target, FileTarget) and is_users_own and component in target.parts and experiment.sees_recovery):
         yield
         return
-    settings = methods.Description(target.parts.content).settings(component, experiment.name)
+    settings = methods.FileSettings(target.parts.content).settings(component, experiment.name)
     within = settings.redundant_within
     rejoin = _RedundancyPoller(components.of(target, component), Tail(timeline), mark)
     with repeating_in_background(

@@ -32,7 +32,7 @@ from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.history import SERVER_STATES_EVENT, Event, Tail, append_records, read_events, read_operations
 from chaosblink.injection.driver import rollback
-from chaosblink.injection.journal import TO_USER, awaited
+from chaosblink.injection.round_timeline import TO_USER, waiting_file_for
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.relapses import WATCH_S
@@ -149,7 +149,7 @@ class RoundAttempt:
         if why := self._logins.open_sessions():
             self._mark("mark", text=f"no session before the fault: {why}")
         self._wait_for_successes(writers, self.clients.timed)
-        toolkit_is_waiting = awaited(self._go)  # the toolkit creates this file once its hypothesis holds
+        toolkit_is_waiting = waiting_file_for(self._go)  # the toolkit creates this file once its hypothesis holds
         steady = "the Chaos Toolkit finds the steady state"
         until(lambda: toolkit.ended or toolkit_is_waiting.exists(), SETTLES_WITHIN_S, steady, every=0.2)
         round_toolkit.raise_if_ended(toolkit)

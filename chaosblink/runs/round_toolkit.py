@@ -15,7 +15,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.experiment_environment import carrier_variables
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import NOTHING_DONE_PREFIX, read_events
-from chaosblink.injection.journal import GO
+from chaosblink.injection.round_timeline import GO_VARIABLE
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import EXPERIMENT, GO_FILE, JOURNAL, LOGS, TIMELINE
 from chaosblink.system.child_process import ChildProcess, what_went_wrong
@@ -38,7 +38,7 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
     """
     environment = {
         **carrier_variables(),  # variables of the user's shell, for the experiment's own commands
-        GO: str(folder / GO_FILE),
+        GO_VARIABLE: str(folder / GO_FILE),
         "CHAOSBLINK_PLATFORM": platform,
         "CHAOSBLINK_ROUND": str(folder),
         "CHAOSBLINK_SEED": str(planned.seed),

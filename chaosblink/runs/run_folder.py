@@ -56,7 +56,7 @@ _HIDDEN_VALUE = re.compile(r"(?<==)\.\.\.\Z")
 def runs_directory() -> Path:
     """Return the folder of all runs; in a pod of the suite it lies on the volume that outlives the pod."""
     if names.in_pod():
-        return names.KEPT / "runs"
+        return names.VOLUME_PATH / "runs"
     try:
         return RUNS.absolute()
     except FileNotFoundError:

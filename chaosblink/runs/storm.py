@@ -1,7 +1,7 @@
 """The Chaos Toolkit action of a storm: injects each wave of random faults, undoes it, and waits for the recovery.
 
-A wave is up to two faults at once, in different stores (`experiments/storm_plan.py` draws them). `mark` adds an event
-to the round's timeline, from which the storm is judged.
+A wave is up to two faults at once, in different stores (`experiments/storm_plan.py` draws them). `add_event` adds an
+event to the round's timeline, from which the storm is judged.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from chaosblink.components import store_for
 from chaosblink.experiments.storm_plan import Wave, draw_waves, refused_faults, victims_of
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
-from chaosblink.injection.injection import TTL_S, inject
-from chaosblink.injection.journal import ROUND, mark
+from chaosblink.injection.injection import DEFAULT_TTL_S, inject
+from chaosblink.injection.round_timeline import ROUND_VARIABLE, add_event
 from chaosblink.judgement.checkers.storm import IN_A_ROW
 from chaosblink.platforms import PlatformError, Target, in_cluster, open_target
-from chaosblink.platforms.holding import holding
-from chaosblink.platforms.selectors import SEED
+from chaosblink.platforms.holding import exclusive_use
+from chaosblink.platforms.selectors import SEED_VARIABLE
 from chaosblink.runs import rates
 
 __all__ = ["storm"]
@@ -37,10 +37,10 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
     """Inject `seconds` worth of waves, drawn from the round's seed. Fail if the platform does not recover."""
     try:
         target = open_target()
-        waves = draw_waves(int(os.environ.get(SEED, "1")), seconds, refused_faults(target), victims_of(target))
-        mark("mark", {"text": f"a storm of {len(waves)} waves", "waves": len(waves)})
+        waves = draw_waves(int(os.environ.get(SEED_VARIABLE, "1")), seconds, refused_faults(target), victims_of(target))
+        add_event("mark", {"text": f"a storm of {len(waves)} waves", "waves": len(waves)})
         began = time.monotonic()
-        with holding(target):
+        with exclusive_use(target):
             for wave in waves:
                 _pause(began + wave.at_s - time.monotonic())
                 _carry_out(target, wave, recovers_within)
@@ -51,9 +51,9 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
 
 def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) -> None:
     """Inject one wave, undo it, and wait until the platform has recovered; ActivityFailed if it does not."""
-    mark("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
+    add_event("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
     # A fault undoes itself after its time to live. In a cluster, that must outlast the kubelet's restart back-off.
-    ttl = TTL_S + BACK_OFF_S if in_cluster(target) else TTL_S
+    ttl = DEFAULT_TTL_S + BACK_OFF_S if in_cluster(target) else DEFAULT_TTL_S
     try:
         for drawn in wave.faults:
             inject(target, drawn.fault, drawn.victim, ttl, seed=wave.seed, **drawn.arguments)
@@ -68,17 +68,17 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
     ]
     problem = probes.steady([*stormed_stores, *dependents], recovers_within)  # True, or what is wrong
     if problem is not True:
-        mark("mark", {"text": problem, "recovered": False})
+        add_event("mark", {"text": problem, "recovered": False})
         raise ActivityFailed(f"after wave {wave.number}: {problem}")
-    mark("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})
+    add_event("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})
     _pause(max(CALM_S, _time_for_logins_s()))
 
 
 def _time_for_logins_s() -> float:
     """Return how long our client needs for the successful logins in a row that prove a recovery; 0 if it has none."""
-    if ROUND not in os.environ:  # a plain `chaos run` has no clients
+    if ROUND_VARIABLE not in os.environ:  # a plain `chaos run` has no clients
         return 0
-    run_folder = Path(os.environ[ROUND]).parents[1]
+    run_folder = Path(os.environ[ROUND_VARIABLE]).parents[1]
     login = rates.recorded_rates(run_folder).paths.get(rates.LOGIN_PATH)
     return IN_A_ROW * login.interval_ms / 1000 if login else 0
 

@@ -17,8 +17,8 @@ from chaosblink.activities import errors_fail_activity, failure_detection_s, inj
 from chaosblink.experiments.server_groups import members, selector_of
 from chaosblink.history import STILL_AWAY_EVENT
 from chaosblink.injection import driver, journal
-from chaosblink.injection.injection import TTL_S
-from chaosblink.injection.journal import ROUND, mark
+from chaosblink.injection.injection import DEFAULT_TTL_S
+from chaosblink.injection.round_timeline import ROUND_VARIABLE, add_event
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target, open_target, selectors
 from chaosblink.platforms.hosts.other_servers import machine_of
@@ -28,7 +28,7 @@ from chaosblink.recording import traits as recording_traits
 
 
 def take_away(
-    fault: str, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = TTL_S
+    fault: str, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = DEFAULT_TTL_S
 ) -> list[dict[str, Any]]:
     """Kill, freeze, cut off or power off a `victim` or a `group` of the file until `revert`, and return the effects.
 
@@ -51,7 +51,7 @@ def take_away(
 def stays_away(seconds: float) -> float:
     """Let the open faults last this long, or as long as a store's failure detector waits; return that time."""
     with errors_fail_activity():
-        round_folder = Path(os.environ.get(ROUND, ""))
+        round_folder = Path(os.environ.get(ROUND_VARIABLE, ""))
         detection_times_s = [failure_detection_s(round_folder, name) for name in open_target().components()]
     slowest_detection_s = min(max(detection_times_s, default=0), LONGEST_FAILOVER_S)
     seconds = max(seconds, slowest_detection_s)
@@ -69,7 +69,7 @@ def still_away(planned_s: float) -> list[str]:
     with errors_fail_activity():
         target = open_target()
         for entry in map(journal.load, journal.open_faults(target)):
-            fault = driver.of(target, entry.fault, entry.arguments)
+            fault = driver.create_fault(target, entry.fault, entry.arguments)
             for victim in entry.victims:
                 still_in_effect = fault.residue([victim])
                 if still_in_effect:
@@ -77,7 +77,7 @@ def still_away(planned_s: float) -> list[str]:
                 else:
                     back.add(victim.instance)
     victims = sorted(away - back)  # a pod with two servers is away only if both are
-    mark(STILL_AWAY_EVENT, {"victims": victims, "planned_s": planned_s})
+    add_event(STILL_AWAY_EVENT, {"victims": victims, "planned_s": planned_s})
     return victims
 
 

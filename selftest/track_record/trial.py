@@ -15,7 +15,7 @@ from chaosblink import components, faults
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
-from chaosblink.faults.effect import snapshot
+from chaosblink.faults.effect import snapshot_victim
 from chaosblink.history import Event, append_records, read_operations
 from chaosblink.instances import Instance
 from chaosblink.judgement import promises
@@ -122,8 +122,8 @@ class Trial:
     @contextmanager
     def fault(self, name: str, victim: Instance, **arguments: Any) -> Iterator[int]:
         """Hold one of the suite's faults, and yield when it hit (ns). The first fault is the one that is judged."""
-        fault = faults.of(name, self.target, **arguments)
-        effect = fault.inject([snapshot(self.target, victim)])
+        fault = faults.create(name, self.target, **arguments)
+        effect = fault.inject([snapshot_victim(self.target, victim)])
         self.hit(victim, effect.t0, effect.proof)
         yield effect.t0
         fault.revert(effect)

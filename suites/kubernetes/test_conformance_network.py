@@ -13,8 +13,8 @@ from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed, inside
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.listing import ready
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.listing import is_pod_ready
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 pytestmark = pytest.mark.only_on("kubernetes", "NetworkPolicies are objects of Kubernetes")
 
@@ -46,7 +46,7 @@ def test_a_policy_of_its_own_says_who_reaches(target: Target, component: str) ->
     its_policies = [
         one
         for one in cluster.listed(target, POLICIES)
-        if one["spec"]["podSelector"].get("matchLabels", {}).get(COMPONENT) == component
+        if one["spec"]["podSelector"].get("matchLabels", {}).get(COMPONENT_LABEL) == component
     ]
     assert len(its_policies) == 1, [one["metadata"]["name"] for one in its_policies]
     for rule in its_policies[0]["spec"]["ingress"]:
@@ -71,7 +71,7 @@ def enforced(target: Target) -> None:
     """Skip tests of forbidden connections if a pod can be reached although deny-by-default forbids it."""
     with cluster.api_client(target) as client:
         pod = client.get(f"/api/v1/namespaces/identity/pods/{chart_names.STRANGER}").raise_for_status().json()
-    assert ready(pod), f"{chart_names.STRANGER} does not listen, so a failed connection would prove nothing"
+    assert is_pod_ready(pod), f"{chart_names.STRANGER} does not listen, so a failed connection would prove nothing"
     if reached(pod["status"]["podIP"], LISTENING):
         pytest.skip(
             "this cluster's network does not enforce NetworkPolicies: a pod was reached in spite of deny-by-default"

@@ -15,7 +15,7 @@ from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods are objects of Kubernetes")
 
@@ -29,7 +29,7 @@ HUNG_EDGE_S = 20
 
 def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the name and the server's container of each pod of a component."""
-    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == component]
+    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == component]
     assert found, f"no pod of {component} runs"
     return [
         (cluster.full_name(pod), next(box for box in pod["spec"]["containers"] if box["name"] == component))
@@ -131,11 +131,15 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
     if not target.settings["scheduling"]["avoidSuiteNode"]:
         does_not_apply("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
     with cluster.api_client(target) as client:
-        answer = client.get("/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE}=true"}).raise_for_status()
+        answer = client.get(
+            "/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE_LABEL}=true"}
+        ).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
     assert suites
     intruders = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
-    assert [cluster.full_name(pod) for pod in intruders if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
+    assert [
+        cluster.full_name(pod) for pod in intruders if pod["metadata"]["labels"].get(COMPONENT_LABEL) != "edge"
+    ] == []
 
 
 def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:

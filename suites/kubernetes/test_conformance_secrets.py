@@ -13,7 +13,7 @@ from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods, ConfigMaps and service accounts are objects of Kubernetes")
 
@@ -23,7 +23,7 @@ PLACE = "/vault/secrets"
 
 def identitys(target: Target) -> list[dict[str, Any]]:
     """Return identity's pods, which get their secrets from the injector."""
-    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == "identity"]
+    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "identity"]
     assert found
     return found
 
@@ -107,7 +107,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
     """The Vault Agent Injector's environment contains no secret."""
     secrets = exposure.secret_forms(target)
-    pods = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == "injector"]
+    pods = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "injector"]
     assert pods
     for pod in pods:
         place = (pod["metadata"]["namespace"], pod["metadata"]["name"], "injector")

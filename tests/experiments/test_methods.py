@@ -7,7 +7,7 @@ import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink.experiments import experiment, for_platform, methods
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
 
@@ -16,7 +16,7 @@ SERVERS = {"postgresql": {"namespace": "shop", "selector": "app=db", "service": 
 
 def described(folder, settings):
     (file := folder / "shop.yaml").write_text(yaml.safe_dump(SERVERS | {"experiments": settings}, sort_keys=False))
-    return Description(platform_file.read(file).content)
+    return FileSettings(platform_file.read(file).content)
 
 
 def made(description, *names):
@@ -29,7 +29,7 @@ def steps(chosen):
 
 
 def test_a_leader_is_held_until_the_clients_are_served_and_at_least_as_long_as_the_file_says(tmp_path):
-    [usual] = made(Description(SERVERS), "postgresql-primary-freeze")
+    [usual] = made(FileSettings(SERVERS), "postgresql-primary-freeze")
     [timed] = made(described(tmp_path, {"*-freeze": {"hold_for": "1m"}}), "postgresql-primary-freeze")
     assert steps(usual) == [
         ("pause", None),
@@ -68,17 +68,17 @@ def test_an_experiment_can_have_its_own_bound(tmp_path):
 
 
 def test_a_followers_power_off_lasts_until_the_clients_are_served():
-    [one] = made(Description(SERVERS), "postgresql-standby-power-off")
+    [one] = made(FileSettings(SERVERS), "postgresql-standby-power-off")
     assert [step["provider"]["func"] for step in one.content["method"]][:3] == [
         "power_off",
         "clients_are_served",
         "revert",
     ]
-    assert "recovers-by-itself" in {each.id for each in for_platform.promises_for([one], Description(SERVERS), {})}
+    assert "recovers-by-itself" in {each.id for each in for_platform.promises_for([one], FileSettings(SERVERS), {})}
 
 
 def test_every_method_is_valid_and_judged_by_its_data_and_its_outage():
-    description = Description(SERVERS)
+    description = FileSettings(SERVERS)
     chosen = for_platform.experiments_from_methods(description, ["postgresql"]).values()
     promised = for_platform.promises_for(chosen, description, {})
     assert {each.name for each in chosen if each.only_if_named} == {
@@ -129,5 +129,5 @@ def test_a_mistake_about_a_method_names_the_file(tmp_path, extension, said):
 
 
 def test_a_complete_experiment_stays_as_it_is():
-    [chosen] = made(Description(SERVERS), "postgresql-primary-kill")
+    [chosen] = made(FileSettings(SERVERS), "postgresql-primary-kill")
     assert methods.with_all_steps(chosen.content) is chosen.content

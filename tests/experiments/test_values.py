@@ -178,7 +178,7 @@ def test_every_switch_and_number_of_every_function_is_checked_at_the_call(module
         assert hasattr(function, "__wrapped__"), f"{name} belongs in __all__, above convert_calls"
         for key, parameter in inspect.signature(function).parameters.items():
             if parameter.annotation.partition(" ")[0] in ("bool", "int", "float"):
-                assert not isinstance(arguments.converted(function, {key: "1"})[key], str), (name, key)
+                assert not isinstance(arguments.convert_arguments(function, {key: "1"})[key], str), (name, key)
 
 
 def test_an_action_converts_text_without_a_run_or_the_control(monkeypatch):

@@ -32,7 +32,7 @@ def test_the_toolkit_runs_the_steps_that_it_shows(file):
 
 
 def test_another_platform_gets_its_own_steps():
-    description = methods.Description({"experiments": {"*": {"restarts_at_once": True}}})
+    description = methods.FileSettings({"experiments": {"*": {"restarts_at_once": True}}})
     steps = experiment.read(KILL, description=description).content["method"]
     assert [step["provider"]["func"] for step in steps] == ["kill", "becomes_redundant"]
 

@@ -14,7 +14,7 @@ import pytest
 
 from chaosblink import faults
 from chaosblink.faults import FaultError
-from chaosblink.faults.effect import Effect, snapshot
+from chaosblink.faults.effect import Effect, snapshot_victim
 from chaosblink.history import read_events
 from chaosblink.injection import driver, ended_early, journal
 from chaosblink.injection.injection import inject
@@ -71,29 +71,29 @@ def test_kill_of_all_kills_all(target: ProcessTarget) -> None:
 def test_a_killed_instance_is_residue_until_it_is_started(
     target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.local_verbs.RESTART_S", 0.3)
+    monkeypatch.setattr("chaosblink.faults.local_verbs.RESTART_TIMEOUT_S", 0.3)
     effect = _inject(target, "kill")
-    assert faults.of("kill", target).residue(effect.victims) == [f"{effect.victims[0].instance} is down"]
+    assert faults.create("kill", target).residue(effect.victims) == [f"{effect.victims[0].instance} is down"]
     assert len(driver.rollback(target)) == 1
     assert driver.residue(target) == []
     assert target.lifetime(target.named(effect.victims[0].instance))
 
 
 def test_kill_spares_the_next_life(target: ProcessTarget) -> None:
-    victim = snapshot(target, target.named("identity-0"))
-    faults.of("kill", target).inject([victim])
+    victim = snapshot_victim(target, target.named("identity-0"))
+    faults.create("kill", target).inject([victim])
     target.start(target.named("identity-0"))
     with pytest.raises(FaultError, match="not seen to end"):
-        faults.of("kill", target).inject([victim])
+        faults.create("kill", target).inject([victim])
     assert target.lifetime(target.named("identity-0"))
 
 
 def test_kill_spares_a_next_life_with_the_same_pid(target: ProcessTarget) -> None:
-    alive = snapshot(target, target.named("identity-0"))
+    alive = snapshot_victim(target, target.named("identity-0"))
     before = replace(alive, processes={pid: tick - 1 for pid, tick in alive.processes.items()})
     with pytest.raises(FaultError, match="not seen to end"):
-        faults.of("kill", target).inject([before])
-    assert snapshot(target, target.named("identity-0")) == alive
+        faults.create("kill", target).inject([before])
+    assert snapshot_victim(target, target.named("identity-0")) == alive
 
 
 def test_a_disk_is_emptied_only_after_the_children_of_a_brief_restart_are_gone(
@@ -114,7 +114,7 @@ def test_a_disk_is_emptied_only_after_the_children_of_a_brief_restart_are_gone(
     monkeypatch.setattr(target, "processes", with_orphans)
     monkeypatch.setattr(target, "empty", empty, raising=False)
     try:
-        faults.of("disk-loss", target).inject([snapshot(target, target.named("identity-0"))])
+        faults.create("disk-loss", target).inject([snapshot_victim(target, target.named("identity-0"))])
         assert [each.poll() for each in orphans] == [-signal.SIGKILL]
     finally:
         for each in orphans:
@@ -127,7 +127,7 @@ def test_pause_stops_every_process_and_revert_continues_them(target: ProcessTarg
     pids = effect.proof["victims"][0]["pids"]
     assert len(pids) == 3
     assert _states(pids) == {psutil.STATUS_STOPPED}
-    assert faults.of("pause", target).residue(effect.victims)
+    assert faults.create("pause", target).residue(effect.victims)
     driver.rollback(target)
     assert psutil.STATUS_STOPPED not in _states(pids)
     assert driver.residue(target) == []
@@ -154,7 +154,9 @@ def test_isolate_takes_effect_when_the_first_packet_is_dropped(
     counted = iter([0, 0, 3])
     monkeypatch.setattr(target, "isolate", lambda *_, **__: None)
     monkeypatch.setattr(target, "dropped", lambda _: next(counted))
-    (proof,) = faults.of("isolate", target).inject([snapshot(target, target.named("identity-0"))]).proof["victims"]
+    (proof,) = (
+        faults.create("isolate", target).inject([snapshot_victim(target, target.named("identity-0"))]).proof["victims"]
+    )
     assert proof["dropped"] == 3
     assert proof["first_drop_after"] < proof["first_drop_before"]
 
@@ -173,14 +175,14 @@ def test_a_dropped_packet_does_not_prove_a_partition(
     answers = {"isolate": None, "dropped": 1, "reached_by": reached, "hears_clients": hears}
     vars(target).update({name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()})
     with pytest.raises(FaultError, match=said):
-        faults.of("isolate", target, clients=clients).inject([snapshot(target, target.named("identity-0"))])
+        faults.create("isolate", target, clients=clients).inject([snapshot_victim(target, target.named("identity-0"))])
 
 
 def test_a_partition_that_drops_nothing_fails_and_is_removed(
     target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cut: list[str] = []
-    monkeypatch.setattr("chaosblink.faults.isolate.FIRST_DROP_S", 0.2)
+    monkeypatch.setattr("chaosblink.faults.isolate.FIRST_DROP_TIMEOUT_S", 0.2)
     monkeypatch.setattr(target, "cannot", lambda _: "")
     monkeypatch.setattr(target, "isolate", lambda instance, **_: cut.append(instance.name))
     monkeypatch.setattr(target, "rejoin", lambda instance: cut.remove(instance.name))
@@ -196,7 +198,7 @@ def test_a_fault_on_a_dead_instance_is_an_error(target: ProcessTarget, fault: st
     target.stop(target.named("identity-0"))
     needed = {"followers": {"identity-1": "127.0.0.1"}} if fault == "lag" else {}
     with pytest.raises(FaultError, match="already down"):
-        faults.of(fault, target, **needed).inject([snapshot(target, target.named("identity-0"))])
+        faults.create(fault, target, **needed).inject([snapshot_victim(target, target.named("identity-0"))])
 
 
 def test_a_selector_that_names_nothing_is_an_error(target: ProcessTarget) -> None:
@@ -232,7 +234,7 @@ def test_a_freeze_lapses_only_if_the_same_life_goes_on(target, tmp_path, monkeyp
         until(lambda: not any(map(_lives, thawed.processes)), 10, "it is gone")
     if meddling == "restart":
         target.start(next(each for each in target.instances() if each.name == thawed.instance))
-    ended_early.record(target)
+    ended_early.record_lapsed_faults(target)
     driver.rollback(target)
     events = [event.data for event in read_events(tmp_path / "timeline.jsonl")]
     assert [each["victims"] for each in events if each["event"] == "lapsed"] == ([[thawed.instance]] if lapses else [])
@@ -249,8 +251,8 @@ def test_a_leader_is_asked_to_hand_over_and_keeps_running(target: ProcessTarget,
     script = f"trap 'touch {asked}' USR1; echo ready >{asked}.ready; while :; do sleep 0.05; done"
     target.add(replace(target.named("identity-1"), name="identity-2", ordinal=2), ["sh", "-c", script])
     until(Path(f"{asked}.ready").exists, 30, "the script has its trap")
-    victim = snapshot(target, target.named("identity-2"))
-    effect = faults.of("switchover", target).inject([victim])
+    victim = snapshot_victim(target, target.named("identity-2"))
+    effect = faults.create("switchover", target).inject([victim])
     until(asked.exists, 30, "it was asked")
     assert effect.proof["victims"] == [{"instance": "identity-2", "pid": victim.pid, "signalled": effect.t0}]
     assert target.lifetime(target.named("identity-2")).pid == victim.pid

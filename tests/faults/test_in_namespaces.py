@@ -21,12 +21,13 @@ from blinkchamber.faults.delay import round_trip_ms
 from blinkchamber.local import network
 from chaosblink import faults
 from chaosblink.faults import FaultError, sidecar
-from chaosblink.faults.effect import snapshot
-from chaosblink.injection import driver, journal
-from chaosblink.injection.agent.node import Node, Pod
+from chaosblink.faults.effect import snapshot_victim
+from chaosblink.injection import driver, journal, round_timeline
+from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
+from chaosblink.injection.agent.subjects import Pod
 from chaosblink.injection.guardian import Guardian
-from chaosblink.injection.injection import carry_out, inject
+from chaosblink.injection.injection import inject, inject_planned
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.support.injection import two_servers
@@ -41,9 +42,9 @@ def active(pair, fault, **arguments):
     """Yield the proof of a fault, then undo it from its journal alone."""
     if why := faults.refusal(fault, pair):
         pytest.skip(why)
-    entry = journal.plan(pair, fault, arguments, "", [snapshot(pair, pair.victim)], 60)
-    (proof,) = carry_out(pair, entry, lambda _: None).proof["victims"]
-    assert driver.of(pair, fault, arguments).residue(entry.victims)
+    entry = journal.plan(pair, fault, arguments, "", [snapshot_victim(pair, pair.victim)], 60)
+    (proof,) = inject_planned(pair, entry, lambda _: None).proof["victims"]
+    assert driver.create_fault(pair, fault, arguments).residue(entry.victims)
     yield proof
     driver.undo_all(pair)
     assert driver.residue(pair) == []
@@ -72,11 +73,11 @@ def in_a_pod(pair, fault, **arguments):
     pid = pair.lifetime(pair.victim).pid
     cgroups = SimpleNamespace(of=lambda _: {pid: "box"}, any_process=lambda _: pid, is_main=lambda _: True)
     node = Node("worker", pair.state, cgroups, Partition(), pins=pair.state / "no-pins")
-    pod = node.know(Pod(name=f"pod-{pid}", uid="uid", component="redis", namespace="shop"))
-    entry = journal.plan(node, fault, arguments, "", [snapshot(node, pod)], 60)
+    pod = node.register(Pod(name=f"pod-{pid}", uid="uid", component="redis", namespace="shop"))
+    entry = journal.plan(node, fault, arguments, "", [snapshot_victim(node, pod)], 60)
     try:
-        carry_out(node, entry, lambda _: None)
-        assert driver.traces(node, entry)
+        inject_planned(node, entry, lambda _: None)
+        assert driver.residue_of(node, entry)
         yield
     finally:
         Guardian(node.state, lambda: node).undo_due()
@@ -175,7 +176,7 @@ def test_a_full_disk_fails_writes_also_after_a_restart(pair):
 
 @pytest.mark.long
 def test_an_undo_without_an_account_restarts_a_stuck_server_and_says_so(pair, monkeypatch, tmp_path):
-    monkeypatch.setenv(journal.ROUND, str(tmp_path))
+    monkeypatch.setenv(round_timeline.ROUND_VARIABLE, str(tmp_path))
 
     def save_until_it_fails():
         if not failed:
@@ -238,4 +239,4 @@ def test_a_machine_without_strace_says_so(monkeypatch):
 def test_an_argument_out_of_range_is_refused(value):
     for fault, name in {"delay": "ms", "slow-disk": "ms", "packet-loss": "percent", "clock-jump": "seconds"}.items():
         with pytest.raises(FaultError, match=f"^{fault}: "):
-            faults.of(fault, None, **{name: value})
+            faults.create(fault, None, **{name: value})

@@ -49,7 +49,7 @@ def rack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimpleName
     (tmp_path / "racks-1.dist-info").mkdir()
     (tmp_path / "racks-1.dist-info/entry_points.txt").write_text(POINTS)
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(guardian, "arm", lambda _: None)
+    monkeypatch.setattr(guardian, "start_guardian", lambda _: None)
     forget_entry_points()
     yield SimpleNamespace(kind="rack", name="rack", state=tmp_path, cannot=lambda _: "")
     sys.modules.pop("racks", None)
@@ -58,7 +58,7 @@ def rack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimpleName
 
 def test_its_fault_is_journaled_injected_and_undone(rack):
     effect = inject(rack, "unplug", "box/any")
-    assert journal.load(journal.path(rack, effect.id)).victims[0].place == {"slot": 7}
+    assert journal.load(journal.entry_path(rack, effect.id)).victims[0].place == {"slot": 7}
     assert f"{effect.id}: it is unplugged" in driver.residue(rack)
     driver.undo_all(rack)
     assert driver.residue(rack) == []
@@ -93,7 +93,7 @@ import sys, types
 from chaosblink.injection import driver, guardian
 for kind in ("local", "node"):
     for name in ("kill", "pause", "isolate", "slow-disk", "switchover"):
-        driver.of(types.SimpleNamespace(kind=kind), name, {})
+        driver.create_fault(types.SimpleNamespace(kind=kind), name, {})
 print(*{"chaoslib", "httpx", "hvac", "kubernetes", "psycopg", "redis"} & set(sys.modules))
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)

@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from chaosblink.injection import in_cluster, journal
-from chaosblink.injection.agent.node import Cgroups
+from chaosblink.injection.agent.cgroups import Cgroups
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
@@ -25,7 +25,7 @@ from chaosblink.observer.spec import AgentCpu
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes import agent_client
-from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME, Credentials, Reply, digest
+from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME, Credentials, Reply, token_sha256
 from chaosblink.system import processes
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
@@ -186,7 +186,7 @@ def test_no_answer_without_the_runs_token(agent: Any, tmp_path: Path, pods: Any)
 
 def test_a_token_is_refused_soon_after_its_run_is_over(agent: Any, pods: Any) -> None:
     agent.client().ask("contact", {})
-    pods.digest = digest("the next run's")
+    pods.digest = token_sha256("the next run's")
 
     def refused() -> bool:
         try:
@@ -247,7 +247,7 @@ def test_a_fault_ends_when_the_run_is_lost(agent: Any, pods: Any, monkeypatch: p
 
 def test_a_restarted_agent_undoes_its_open_faults(agent: Any, pods: Any) -> None:
     victims = _victims(agent, pods.add("postgresql-0"))
-    entry = journal.plan(agent.node, "pause", {}, "", [journal.victim_of(v) for v in victims], 600)
+    entry = journal.plan(agent.node, "pause", {}, "", [journal.victim_from_json(v) for v in victims], 600)
     for pid in _pids(victims):
         os.kill(pid, signal.SIGSTOP)
     until(lambda: _states(_pids(victims)) == {psutil.STATUS_STOPPED}, 10, "it is as after a kill of the agent")
@@ -255,7 +255,7 @@ def test_a_restarted_agent_undoes_its_open_faults(agent: Any, pods: Any) -> None
     pods.away = True  # undoing needs no API
     agent.start()
     assert psutil.STATUS_STOPPED not in _states(_pids(victims))
-    assert not journal.path(agent.node, entry.id).exists()
+    assert not journal.entry_path(agent.node, entry.id).exists()
 
 
 def test_stopping_an_agent_undoes_everything(agent: Any, pods: Any) -> None:
@@ -294,7 +294,7 @@ def test_the_observer_samples_cpu_through_agents(agent: Any, pods: Any, monkeypa
 @pytest.fixture
 def cluster(agent: Any, pods: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(agent_client, "_heartbeats", {})
-    monkeypatch.setattr("chaosblink.injection.guardian.arm", lambda _: None)
+    monkeypatch.setattr("chaosblink.injection.guardian.start_guardian", lambda _: None)
     asked = {name: pods.add(name) for name in ("postgresql-0", "postgresql-1")}
     return Cluster(agent, asked, tmp_path / "run-state")
 

@@ -16,7 +16,7 @@ def contexts(folder):
         (folder / name).mkdir(parents=True)
         for file, content in files.items():
             (folder / name / file).write_bytes(content)
-    return server.trust(folder / "agent"), agent_client._tls_context(str(folder / "run"))
+    return server.server_tls_context(folder / "agent"), agent_client._tls_context(str(folder / "run"))
 
 
 def shake_hands(agent, run):

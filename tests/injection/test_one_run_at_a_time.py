@@ -22,7 +22,7 @@ from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.system.holder import HOLDER
 from tests.support.process_target import ProcessTarget
 
@@ -116,10 +116,10 @@ def test_a_killed_run_neither_keeps_nor_passes_on_its_lock(
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as run:
         assert run.stdout is not None
         monkeypatch.setenv(HOLDER, run.stdout.readline().strip())
-        with holding(opened), pytest.raises(PlatformError, match="another run holds"), opened.hold():
+        with exclusive_use(opened), pytest.raises(PlatformError, match="another run holds"), opened.hold():
             pytest.fail("two runs hold the platform")
         run.send_signal(signal.SIGKILL)
-    with holding(opened):
+    with exclusive_use(opened):
         monkeypatch.delenv(HOLDER)
         with pytest.raises(ActivityFailed, match="another run holds"):
             actions.pause("identity/any")

@@ -13,10 +13,12 @@ import pytest
 
 from blinkchamber.local import reachability
 from blinkchamber.node_driver.nodes import Container, Machine, Nodes, Uplink
-from chaosblink.faults.effect import FaultError, snapshot
+from chaosblink.faults.effect import FaultError, snapshot_victim
 from chaosblink.injection import driver
-from chaosblink.injection.agent.node import Cgroups, Node, Pod
+from chaosblink.injection.agent.cgroups import Cgroups
+from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
+from chaosblink.injection.agent.subjects import Pod
 from chaosblink.instances import Instance
 from tests.support.injection.namespaces import HERE, THERE, _reaches
 from tests.support.injection.namespaces import pod as pod
@@ -95,7 +97,7 @@ def test_the_partition_of_a_node_is_proven_by_the_nodes_that_it_reached(pod: int
         for name, address in (("a", HERE), ("b", THERE))
     ]
     target = Nodes(SimpleNamespace(cluster="c", nodes=lambda: nodes), tmp_path, Uplink())  # type: ignore[arg-type]
-    target.know(Machine(name="a", uid="a", role="worker", network="kind", address=HERE))
+    target.register(Machine(name="a", uid="a", role="worker", network="kind", address=HERE))
     [node] = target.instances()
     assert target.reached_by(node) == ["b"]
     target.isolate(node)
@@ -122,7 +124,7 @@ def _node(pod: int, folder: Path, spared: list[str]) -> Node:
     (process / "cgroup").write_text(f"0::/kubepods.slice/kubepods-pod{UID}.slice/crio-{'a' * 64}.scope\n")
     partition, api = Partition(lambda: spared), {"the API": (SERVICE, 443)}
     node = Node("worker", folder, Cgroups(folder / "proc"), partition, api, pins=Path("/run/netns"))
-    node.know(Pod(name="db-0", uid=UID, component="postgresql", namespace="shop"))
+    node.register(Pod(name="db-0", uid=UID, component="postgresql", namespace="shop"))
     node.peers = {"db-1": (THERE, 5432)}
     return node
 
@@ -134,7 +136,11 @@ def _isolated(node: Node, pod: int, **ways: bool) -> dict:
         ["nsenter", f"--net=/proc/{pod}/ns/net", "bash", "-c", talk], stderr=subprocess.DEVNULL
     ) as talking:
         try:
-            return driver.of(node, "isolate", ways).inject([snapshot(node, *node.instances())]).proof["victims"][0]
+            return (
+                driver.create_fault(node, "isolate", ways)
+                .inject([snapshot_victim(node, *node.instances())])
+                .proof["victims"][0]
+            )
         finally:
             talking.kill()
 

@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 from chaosblink.faults import FaultError
-from chaosblink.faults.effect import snapshot
+from chaosblink.faults.effect import snapshot_victim
 from chaosblink.faults.pause import Pause
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import inject
@@ -89,16 +89,16 @@ def test_the_guardian_heals_once_the_run_was_killed(target: ProcessTarget) -> No
 
 
 def test_the_guardian_heals_although_another_process_has_the_runs_pid(target: ProcessTarget) -> None:
-    entry = journal.plan(target, "pause", {}, "identity/any", [snapshot(target, target.instances()[0])], 600)
+    entry = journal.plan(target, "pause", {}, "identity/any", [snapshot_victim(target, target.instances()[0])], 600)
     Pause(target).inject(entry.victims)
-    place = journal.path(target, entry.id)
+    place = journal.entry_path(target, entry.id)
     journal.update(place, injector=f"{os.getpid()} 1")
-    guardian.arm(place)
+    guardian.start_guardian(place)
     until(lambda: not _paused(target), HEALED_WITHIN_S, "the guardian has continued the processes")
 
 
 def test_the_guardian_heals_at_the_time_to_live(target: ProcessTarget) -> None:
-    place = journal.path(target, inject(target, "pause", "identity/any", 600, 1).id)
+    place = journal.entry_path(target, inject(target, "pause", "identity/any", 600, 1).id)
     assert len(_paused(target)) == 3
     journal.update(place, expires=journal.load(place).expires - 598)  # as if all but 2 s had passed
     until(lambda: not _paused(target), HEALED_WITHIN_S, "the guardian has continued the processes")
@@ -144,7 +144,7 @@ def test_a_run_that_dies_between_plan_and_injection_leaves_nothing(target: Proce
 def test_a_fault_that_cannot_be_undone_stays_open_and_is_named(
     target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(driver, "HEAL_S", 0.3)
+    monkeypatch.setattr(driver, "HEAL_TIMEOUT_S", 0.3)
     inject(target, "pause", "identity/any", 600, 1)
     with monkeypatch.context() as broken:
         broken.setattr(Pause, "revert", lambda *_: None)
@@ -157,7 +157,7 @@ def test_a_fault_that_cannot_be_undone_stays_open_and_is_named(
 def test_an_entry_of_an_earlier_boot_has_expired(target: ProcessTarget, monkeypatch: pytest.MonkeyPatch) -> None:
     entry = journal.plan(target, "pause", {}, "identity/any", [], 600)
     assert entry.left > 590
-    monkeypatch.setattr(journal, "boot", lambda: "another")
+    monkeypatch.setattr(journal, "boot_id", lambda: "another")
     assert entry.left == 0
     driver.rollback(target)
 

@@ -11,7 +11,7 @@ import pytest
 from blinkchamber.faults.staged import Failover, logged_at
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
-from chaosblink.injection.staged import Staging
+from chaosblink.injection.staged import StagedPlan
 from chaosblink.instances import PlatformError
 
 
@@ -75,11 +75,11 @@ def test_the_reaction_counts_from_the_time_in_the_line(age_s, counted_s, monkeyp
 @pytest.mark.parametrize(
     ("staging", "why"),
     [
-        (Staging("vault/standby"), "is not a leader"),
-        (Staging("vault/leader", stage="promoted"), "stage takes detected, promoting"),
-        (Staging("vault/leader", fault="kill"), "a kill cannot be ended"),
-        (Staging("vault/leader", stage="detected", then="kill"), "no candidate yet"),
-        (Staging("redis/master@2", delay_s=61), "0 to 60 seconds"),
+        (StagedPlan("vault/standby"), "is not a leader"),
+        (StagedPlan("vault/leader", stage="promoted"), "stage takes detected, promoting"),
+        (StagedPlan("vault/leader", fault="kill"), "a kill cannot be ended"),
+        (StagedPlan("vault/leader", stage="detected", then="kill"), "no candidate yet"),
+        (StagedPlan("redis/master@2", delay_s=61), "0 to 60 seconds"),
     ],
 )
 def test_what_cannot_work_is_named(staging, why):

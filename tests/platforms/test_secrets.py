@@ -66,7 +66,7 @@ def files():
                 yield pytest.param(content, [(kind, *each) for each in new], id=f"{kind}-{place}")
     content = {"sentinel": PLACES["processes"], "servers": {"any": PLACES["machines"]}} | BESIDES
     every = platform_file.schema(content)["properties"]
-    rest = {key: every[key] for key in platform_file.NOT_SERVERS}
+    rest = {key: every[key] for key in platform_file.NON_SERVER_KEYS}
     yield pytest.param(content, [*fields({"properties": rest})][1:], id="besides-servers")
 
 

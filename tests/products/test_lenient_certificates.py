@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.platforms.file.path_keys import tls_context
+from chaosblink.platforms.file.path_service import tls_context
 from chaosblink.products.redis import link, server
 from chaosblink.system.certificates import issue_files
 from tests.support.servers.loopback import authority_without_key_usage

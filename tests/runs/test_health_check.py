@@ -1,12 +1,12 @@
 """A run says which probe it is waiting for."""
 
 from chaosblink import controls
-from chaosblink.injection.journal import ROUND
+from chaosblink.injection.round_timeline import ROUND_VARIABLE
 from chaosblink.runs import health_check
 
 
 def test_only_a_probe_that_has_not_ended_is_reported(tmp_path, monkeypatch):
-    monkeypatch.setenv(ROUND, str(tmp_path))
+    monkeypatch.setenv(ROUND_VARIABLE, str(tmp_path))
     monkeypatch.setattr(controls, "_interrupt_after_sigterm", lambda: None)
     for pause in ("QUIET_S", "AGAIN_S"):
         monkeypatch.setattr(health_check, pause, 0)

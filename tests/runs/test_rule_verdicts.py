@@ -44,5 +44,5 @@ def test_a_test_is_decided_by_its_own_assertions_even_in_a_job(monkeypatch, tmp_
         started_by_a_test.setenv(PYTEST_PID_VARIABLE, "")
         assert not rule_verdicts.are_wanted()
     (tmp_path / "values").mkdir()
-    (tmp_path / "values" / names.WITHOUT_RULES).touch()
+    (tmp_path / "values" / names.WITHOUT_RULES_FILE).touch()
     assert not rule_verdicts.are_wanted()

@@ -15,7 +15,7 @@ import yaml
 
 from chaosblink import faults
 from chaosblink.injection import driver, journal
-from chaosblink.injection.injection import carry_out
+from chaosblink.injection.injection import inject_planned
 from chaosblink.judgement import promises, verdicts
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
@@ -57,8 +57,8 @@ def in_use(file):
 def inject(target, fault, selector, ttl=120, **arguments):
     """Inject a fault without a guardian, so that only its timer or the test can undo it."""
     assert not faults.refusal(fault, target)
-    victims = driver.of(target, fault, arguments, ttl).victims(selector)
-    return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), arm=lambda _: None)
+    victims = driver.create_fault(target, fault, arguments, ttl).victims(selector)
+    return inject_planned(target, journal.plan(target, fault, arguments, selector, victims, ttl), arm=lambda _: None)
 
 
 @contextmanager

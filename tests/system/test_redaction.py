@@ -62,7 +62,7 @@ def test_a_secret_that_is_one_of_our_own_names_does_not_damage_a_recording(secre
 @pytest.mark.parametrize("kind", ["env", "file"])
 def test_a_secret_in_place_of_its_source_is_not_repeated(kind, tmp_path):
     with pytest.raises(ValueError, match=r"\[left out]") as refused:
-        urls.value_of(f"{kind}:{SECRET}", str(tmp_path))
+        urls.read_source(f"{kind}:{SECRET}", str(tmp_path))
     assert SECRET not in str(refused.value)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.experiments import resolver
 from chaosblink.experiments.options import Options
-from chaosblink.injection.journal import awaited
+from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.recording.files import HOLD
@@ -67,7 +67,7 @@ def test_a_block_is_refused_before_any_server_is_touched(monkeypatch, tmp_path, 
 def test_a_fault_lasts_until_the_block_ends_although_every_client_is_served(monkeypatch, tmp_path):
     monkeypatch.setenv(for_pytest.BLOCK, str(tmp_path))
     monkeypatch.setattr(fault_hold, "LOOK_EVERY_S", 0)
-    awaited(tmp_path / HOLD).touch()
+    waiting_file_for(tmp_path / HOLD).touch()
     held = fault_hold.FaultHold(tmp_path, SimpleNamespace(unserved=lambda *_: []), bound_s=1, slowest_ms=50)
     held.tend()
     assert (tmp_path / for_pytest.UNSERVED).read_text() == "[]"

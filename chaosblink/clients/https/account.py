@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from chaosblink.instances import Service
-from chaosblink.platforms.file.path_keys import CERTIFICATE, NOTES, RENEWED, SECRETS, tls_context
+from chaosblink.platforms.file.path_keys import CERTIFICATE_FILE, NOTES_FILE, ROTATING_HEADERS, SECRETS_FILE
+from chaosblink.platforms.file.path_service import tls_context
 
 
 class _FileHeader(NamedTuple):
@@ -30,14 +31,14 @@ class Account:
 
     def __init__(self, service: Service) -> None:
         self._service = service
-        headers_by_request = json.loads(service.value(RENEWED, "{}"))
+        headers_by_request = json.loads(service.value(ROTATING_HEADERS, "{}"))
         self._file_headers = {
             request: [_FileHeader(*header) for header in headers] for request, headers in headers_by_request.items()
         }
         self._latest_secrets: dict[str, str] = {}
         """The last usable content of each of those files."""
-        self.trust: ssl.SSLContext = tls_context(service.ca_file, service.files.get(CERTIFICATE, ""))
-        self.secrets = set(service.value(SECRETS).splitlines())
+        self.trust: ssl.SSLContext = tls_context(service.ca_file, service.files.get(CERTIFICATE_FILE, ""))
+        self.secrets = set(service.value(SECRETS_FILE).splitlines())
         """Every secret that the path has used, so that no quotation and no log shows one."""
 
     def from_files(self, request: str) -> dict[str, str]:
@@ -59,18 +60,18 @@ class Account:
         """Add to the secrets that are redacted, here and in the run's other processes."""
         for secret in {*secrets} - self.secrets:
             self.secrets.add(secret)
-            _append(self._service.files[SECRETS], secret)
+            _append(self._service.files[SECRETS_FILE], secret)
 
     def note(self, key: str, value: Any) -> None:
         """Keep a part of an answer for the run's other processes. It may be secret, so no history has it."""
-        if self._service.has(NOTES):
-            _append(self._service.value(NOTES), json.dumps([key, value]))
+        if self._service.has(NOTES_FILE):
+            _append(self._service.value(NOTES_FILE), json.dumps([key, value]))
 
     def notes(self) -> dict[str, Any]:
         """Return the latest note of each key."""
-        if not self._service.has(NOTES):
+        if not self._service.has(NOTES_FILE):
             return {}
-        text = Path(self._service.value(NOTES)).read_text(encoding="utf-8")
+        text = Path(self._service.value(NOTES_FILE)).read_text(encoding="utf-8")
         complete_lines = text.split("\n")[:-1]
         return dict(json.loads(line) for line in complete_lines)
 

@@ -23,7 +23,7 @@ from chaosblink.clients.https.account import Account
 from chaosblink.clients.https.request import ANSWER, MAIN, Mismatch, Reply, Request, merged_headers, new_id, requests_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK_KEY, Outcome, store_of
-from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, LOCATION, LOGIN
+from chaosblink.platforms.file.path_keys import ASSIGNED_ID_PLACEHOLDER, LOCATION_PLACEHOLDER, LOGIN, LOGIN_PLACEHOLDER
 
 LOGGED_OUT = (302, 303, 307, 401, 403)
 """The statuses with which applications ask for a new login."""
@@ -77,7 +77,7 @@ class HttpPath(Path):
         self._requests = requests_of(service, self.account.trust)
         self._main = self._requests[MAIN]
         self.read_back = self._requests.get(READ_BACK_KEY)
-        self.assigned = self.read_back.uses(ASSIGNED) if self.read_back else []
+        self.assigned = self.read_back.uses(ASSIGNED_ID_PLACEHOLDER) if self.read_back else []
         """The placeholders of `read_back` that the answer to a write fills in."""
         self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
         """The values from the last login by their placeholders, such as `{login.token}` and `{cookie.NAME}`."""
@@ -100,7 +100,7 @@ class HttpPath(Path):
         if mismatch := self._mismatch(self._main, reply, attempt.id):
             raise self._refused(attempt, *mismatch)
         values = {
-            placeholder: self._location(reply) if placeholder == LOCATION else reply.value(placeholder)
+            placeholder: self._location(reply) if placeholder == LOCATION_PLACEHOLDER else reply.value(placeholder)
             for placeholder in self.assigned
         }
         echoes_id = attempt.id.encode() in reply.text.lower()
@@ -189,7 +189,7 @@ class HttpPath(Path):
 
     def _goes_to_main_server(self, request: Request) -> bool:
         url = request.settings["url"]
-        if url == LOCATION:  # see `_location`
+        if url == LOCATION_PLACEHOLDER:  # see `_location`
             return True
         parts = urlsplit(url)
         main = urlsplit(self._main.settings["url"])
@@ -216,7 +216,7 @@ class HttpPath(Path):
         """Send the login request, and keep the new session or the reason why there is none."""
         request = self._prepared(LOGIN, {})
         reply = await request.send(Attempt(new_id(), due=0, start=0, deadline_s=0))  # a login is not recorded
-        needed = [placeholder for other in self._requests.values() for placeholder in other.uses(FROM_LOGIN)]
+        needed = [placeholder for other in self._requests.values() for placeholder in other.uses(LOGIN_PLACEHOLDER)]
         # A needed cookie stays empty unless the answer sets it.
         session = {each: "" if each.startswith(_COOKIE) else reply.value(each) for each in needed}
         session |= _cookie_placeholders(reply)

@@ -27,7 +27,7 @@ from chaosblink.clients.https.http_path import HttpPath
 from chaosblink.clients.https.request import LONGEST_ANSWER, new_id
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX, FinalRead, Operation, read_operations, store_of
-from chaosblink.platforms.file.path_keys import FINDS_OLD, GONE
+from chaosblink.platforms.file.path_keys import FINDS_OLD_WRITES, NOT_FOUND_STATUSES
 from chaosblink.recording.files import HISTORY
 
 AT_ONCE = 4
@@ -41,7 +41,7 @@ NO_ANSWER = (aiohttp.ClientError, OSError, ValueError)
 BY_SERVER = 'if the server assigns the id, write "{answer.id}" or "{location}" as in docs/guides/your-application.md'
 TOO_OLD = (
     "but so are all older ones, as in a paged list or after an expiry. Let `read_back` ask for one write, perhaps by "
-    f'"{{answer.id}}"; if it does, and nothing expires, add `{FINDS_OLD}: true` to it'
+    f'"{{answer.id}}"; if it does, and nothing expires, add `{FINDS_OLD_WRITES}: true` to it'
 )
 OTHER_ANSWER = (
     "but their answers differed from those of all stored writes, and may have been errors. Add `contains` to the path, "
@@ -62,7 +62,7 @@ class ReadBack:
         self._request = client.read_back
         self._deadline_s = path.deadline_ms / 1000
         settings = self._request.settings
-        self._not_found_statuses = [int(settings["missing"])] if "missing" in settings else GONE
+        self._not_found_statuses = [int(settings["missing"])] if "missing" in settings else NOT_FOUND_STATUSES
         self._notes = client.account.notes()
         """By write id, what its acknowledgement had: the `values` that the server assigned, and its `words`."""
         self._answers: dict[str, str] = {}
@@ -118,7 +118,7 @@ class ReadBack:
 
     async def _too_old(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
         """Return the ids of the missing writes that may have expired, because no older write is found either."""
-        user_rules_out_expiry = self._request.settings.get(FINDS_OLD) == "yes"
+        user_rules_out_expiry = self._request.settings.get(FINDS_OLD_WRITES) == "yes"
         if not missing or user_rules_out_expiry:
             return []
         oldest = min(stored, key=lambda write: write.end, default=None)

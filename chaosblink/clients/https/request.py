@@ -26,7 +26,14 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import session_for_one_request
 from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import Service
-from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, HEADERS, ID, LOCATION, LOGIN
+from chaosblink.platforms.file.path_keys import (
+    ASSIGNED_ID_PLACEHOLDER,
+    HEADERS,
+    ID_PLACEHOLDER,
+    LOCATION_PLACEHOLDER,
+    LOGIN,
+    LOGIN_PLACEHOLDER,
+)
 
 LONGEST_ANSWER = 2**20
 """Bytes of an answer in which the expected text is searched."""
@@ -38,7 +45,9 @@ _WORD_WITHOUT_DIGITS = re.compile(r"\b[^\W\d]+\b")
 _QUERY_OR_USER = re.compile(r"[?#;].*|(?<=//)[^/]*@")
 """The parts of a URL that may hold a secret."""
 _JSON_STRING_VALUE = re.compile(r':\s*"([^"]+)"')
-_PLACEHOLDER = re.compile("|".join([re.escape(ID), ASSIGNED.pattern, FROM_LOGIN.pattern]))
+_PLACEHOLDER = re.compile(
+    "|".join([re.escape(ID_PLACEHOLDER), ASSIGNED_ID_PLACEHOLDER.pattern, LOGIN_PLACEHOLDER.pattern])
+)
 MAIN = ""
 """The key of a path's main request. Its other requests are `READ_BACK_KEY` and `LOGIN`."""
 
@@ -101,7 +110,7 @@ class Request:
         trace.on_connection_create_end.append(connected)
         method = self.settings.get("method", "POST" if "body" in self.settings else "GET")
         url = self.settings["url"]
-        is_whole_url = url == LOCATION
+        is_whole_url = url == LOCATION_PLACEHOLDER
         url = self._filled(url, attempt.id, escape=str if is_whole_url else _escape_for_url)
         headers = {name: self._filled(value, attempt.id) for name, value in self.headers.items()}
         if body := self.settings.get("body"):
@@ -120,7 +129,7 @@ class Request:
 
     def _filled(self, text: str, write_id: str, escape: Callable[[str], str] = str) -> str:
         """Replace the placeholders in a text with their values. One without a value stays as it is."""
-        values = {**self.values, ID: write_id}
+        values = {**self.values, ID_PLACEHOLDER: write_id}
         return _PLACEHOLDER.sub(lambda match: escape(values[match[0]]) if match[0] in values else match[0], text)
 
     def uses(self, placeholders: re.Pattern[str]) -> list[str]:

@@ -11,13 +11,14 @@ import os
 import signal
 from pathlib import Path
 
-from chaosblink.injection.agent.node import Cgroups, Node
+from chaosblink.injection.agent.cgroups import Cgroups
+from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.injection.agent.server import Permission, application, serve
 from chaosblink.injection.agent.verbs import PodVerbs
 from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.platforms.kubernetes.api import of_this_pod
+from chaosblink.platforms.kubernetes.api import api_for_this_pod
 
 THROTTLED_S = 4.0
 """How long an agent waits for a throttled API; a longer wait would look like the run's silence."""
@@ -29,7 +30,7 @@ async def run() -> None:
     state = Path(os.environ.get("AGENT_STATE", "/var/lib/chaosblink-agent"))
     api_endpoint = (os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"]))
     node = Node(name, state, Cgroups(), Partition(), api={"the API": api_endpoint})
-    cluster = of_this_pod()
+    cluster = api_for_this_pod()
     cluster.throttled_s = THROTTLED_S
     permission = Permission(cluster, name)
     guardian = Guardian(node.state, opened=lambda: node)

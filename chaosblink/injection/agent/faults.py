@@ -13,7 +13,7 @@ from typing import Any, cast
 from chaosblink import faults
 from chaosblink.faults.effect import Fault
 from chaosblink.faults.local_network import LocalNetwork
-from chaosblink.faults.local_verbs import DEATH_S, LocalVerbs
+from chaosblink.faults.local_verbs import DEATH_TIMEOUT_S, LocalVerbs
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Leftover
 from chaosblink.injection.agent.node import Node
@@ -56,7 +56,7 @@ class _InPods(LocalVerbs):
         """Wait until no process of the victims runs; `just_before` has already held them."""
         # One check is not enough, because a kubelet's probe may be entering the container just now.
         for _, instance, evidence in self._tracked:
-            until(partial(self._is_empty, instance), DEATH_S, f"no process of {instance.name} runs", every=0.01)
+            until(partial(self._is_empty, instance), DEATH_TIMEOUT_S, f"no process of {instance.name} runs", every=0.01)
             evidence["held_down"] = True
 
     def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:

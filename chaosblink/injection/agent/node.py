@@ -10,191 +10,28 @@ a pod's network namespace alive. To hold a server is to keep the kubelet from re
 
 from __future__ import annotations
 
-import re
 import threading
-from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import Any, Generic, Self, TypeVar
 
 import psutil
 
-from chaosblink.injection import journal
+from chaosblink.injection.agent.cgroups import Cgroups
 from chaosblink.injection.agent.hold import POD_LOGS, Hold
-from chaosblink.injection.agent.partition import Network, Partition, Places, is_own_network, own_addresses
-from chaosblink.observer.processes import Process, ProcessTable
+from chaosblink.injection.agent.partition import (
+    AddressesByName,
+    NetworkNamespace,
+    Partition,
+    is_own_network,
+    own_addresses,
+)
+from chaosblink.injection.agent.subjects import Pod, Subjects
+from chaosblink.observer.processes import ProcessTable
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 
-UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-CONTAINER = re.compile(r"[0-9a-f]{64}")
-IN_POD = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
-"""Finds the pod's UID and the container's id in the path of a cgroup."""
-MONITORS = ("conmon", "conmonrs")
-"""The names of CRI-O's container monitors. Their cgroups are below the pod's, but they belong to the node."""
-OF_MONITORS = "crio-conmon-"
-"""The prefix of the names of those cgroups."""
-PINS = Path("/proc/1/root/run/netns")
+NETNS_FOLDER = Path("/proc/1/root/run/netns")
 """Where a node's runtime keeps the network namespace of each pod, also while the pod has no process."""
-
-
-class Cgroups:
-    """The processes of the machine by pod; `proc` is another directory in tests only."""
-
-    def __init__(self, proc: Path = Path("/proc")) -> None:
-        self._proc = proc
-        self._owners: dict[tuple[int, int], tuple[str, str]] = {}
-        """A cache from a process's pid and start time to its pod's UID and its container's id."""
-
-    def of(self, uid: str) -> dict[int, str]:
-        """Return pid to container id of a pod's processes, without its sandbox's pause process."""
-        return self.by_pod([uid])[uid]
-
-    def by_pod(self, uids: list[str]) -> dict[str, dict[int, str]]:
-        """Return, by pod UID, the container id of each pid. This takes one pass over the machine's processes."""
-        by_uid: dict[str, dict[int, str]] = {uid: {} for uid in uids}
-        for uid, pid, text in self._members(uids):
-            if containers := CONTAINER.findall(text):
-                by_uid[uid][pid] = containers[-1]
-        return {uid: self._without_sandbox(members) for uid, members in by_uid.items()}
-
-    def owners(self, processes: Iterable[Process]) -> list[tuple[Process, str, str]]:
-        """Return each process that belongs to a pod, with the pod's UID and the container's id (empty for `pause`).
-
-        A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
-        """
-        cached = self._owners
-        self._owners = {}  # start afresh, so that processes that have ended are forgotten
-        in_pods = []
-        for process in processes:
-            identity = (process.pid, process.started)
-            if owner := cached.get(identity) or self._read_owner(process.pid):
-                self._owners[identity] = owner
-                in_pods.append((process, *owner))
-        return in_pods
-
-    def _read_owner(self, pid: int) -> tuple[str, str] | None:
-        """Return the pod's UID and the container's id of a process; None if it belongs to no pod."""
-        text = self._read(pid, "cgroup")
-        if not (matches := IN_POD.findall(text)) or self._is_monitor(pid, text):
-            return None
-        uid, container = matches[-1]  # the node itself may run in a pod
-        return uid.replace("_", "-"), "" if self._is_pause(pid) else container
-
-    def any_process(self, uid: str) -> int | None:
-        """Return a process in the pod's network namespace, possibly its pause process; None if there is none."""
-        return next((pid for _, pid, _ in self._members([uid])), None)
-
-    def is_main(self, pid: int) -> bool:
-        """Return whether a process is number 1 of its own pid namespace, as a container's main process is."""
-        lines = self._read(pid, "status").splitlines()
-        return any(line.startswith("NSpid:") and line.split()[-1] == "1" for line in lines)
-
-    def _members(self, uids: list[str]) -> Iterator[tuple[str, int, str]]:
-        """Return UID, pid and cgroups of every process of the pods.
-
-        ValueError for an invalid UID, because an empty one would match every process of the machine.
-        """
-        for uid in uids:
-            if not UID.fullmatch(uid):
-                raise ValueError(f"{uid!r} is not a pod UID")
-        # systemd's cgroup driver writes underscores
-        spelled = {spelling: uid for uid in uids for spelling in (uid, uid.replace("-", "_"))}
-        for pid in self._pids():
-            text = self._read(pid, "cgroup")
-            match = next((uid for spelling, uid in spelled.items() if spelling in text), None)
-            if match and not self._is_monitor(pid, text):
-                yield match, pid, text
-
-    def _pids(self) -> list[int]:
-        return sorted(int(folder.name) for folder in self._proc.iterdir() if folder.name.isdigit())
-
-    def _without_sandbox(self, members: dict[int, str]) -> dict[int, str]:
-        sandboxes = {container for pid, container in members.items() if self._is_pause(pid)}
-        return {pid: container for pid, container in members.items() if container not in sandboxes}
-
-    def _is_pause(self, pid: int) -> bool:
-        return self._read(pid, "comm").strip() == "pause"
-
-    def _is_monitor(self, pid: int, cgroups: str) -> bool:
-        return OF_MONITORS in cgroups or self._read(pid, "comm").strip() in MONITORS
-
-    def _read(self, pid: int, name: str) -> str:
-        try:
-            return (self._proc / str(pid) / name).read_text()
-        except OSError:  # it ended in the meantime
-            return ""
-
-
-@dataclass(frozen=True, kw_only=True)
-class Subject:
-    """A pod or node that may be a victim. The journal of faults stores it as JSON, in the victim's `place`."""
-
-    name: str
-    uid: str
-    component: str
-
-    @classmethod
-    def read(cls, place: dict[str, Any]) -> Self:
-        """Return it from its JSON and ignore unknown keys; TypeError names a missing key."""
-        known = {each.name for each in fields(cls)}
-        return cls(**{key: value for key, value in place.items() if key in known})
-
-
-@dataclass(frozen=True, kw_only=True)
-class Pod(Subject):
-    """A pod. `sidecars` are the ids of its containers other than the server, which no fault touches."""
-
-    namespace: str
-    sidecars: list[str] = field(default_factory=list)
-    server: str = ""
-    """The name of the server's container; empty in the journals of earlier releases."""
-    restarts: int = 0
-    """How often the kubelet has restarted that container."""
-    pin: str = ""
-    """The name of the file that keeps its network namespace; empty if there is none."""
-
-
-S = TypeVar("S", bound=Subject)
-
-
-class Subjects(Generic[S]):
-    """The instances of an agent: the subjects that were registered with it."""
-
-    def __init__(self, name: str, state: Path, subject_class: type[S]) -> None:
-        """Register the victims of all open faults in the journal, so that a restarted agent can undo those."""
-        self.name = name
-        self.state = state
-        self.run_addresses: list[str] = []
-        """The addresses of the current run's clients."""
-        self.peers: Places = {}
-        """The servers that the current fault's victims work with."""
-        self._known: dict[str, S] = {}
-        for entry_file in journal.open_faults(self):
-            for victim in journal.load(entry_file).victims:
-                if victim.place:  # the victim of an upgrade is a Helm release, which has no place
-                    self.know(subject_class.read(victim.place))
-
-    def know(self, subject: S) -> Instance:
-        """Register a subject; it replaces an earlier one with the same name."""
-        self._known[subject.name] = subject
-        return self._instance(subject)
-
-    def subject(self, instance: Instance) -> S:
-        """Return the pod or node of an instance; PlatformError if it is not registered."""
-        if instance.name not in self._known:
-            raise PlatformError(f"the agent of {self.name} does not know {instance.name}")
-        return self._known[instance.name]
-
-    def instances(self, component: str | None = None) -> list[Instance]:
-        """Return the registered subjects, in order of name."""
-        return [self._instance(one) for _, one in sorted(self._known.items()) if component in (None, one.component)]
-
-    def hears_clients(self, _instance: Instance, _within: float) -> None:
-        """Return None: only the run can tell whether a server answers its clients."""
-
-    def _instance(self, subject: S) -> Instance:
-        return Instance(subject.name, subject.component, ordinal=0, address="", port=0, node=self.name)
 
 
 class Node(Subjects[Pod]):
@@ -208,9 +45,9 @@ class Node(Subjects[Pod]):
         state: Path,
         cgroups: Cgroups,
         partition: Partition,
-        api: Places | None = None,
+        api: AddressesByName | None = None,
         logs: Path = POD_LOGS,
-        pins: Path = PINS,
+        pins: Path = NETNS_FOLDER,
     ) -> None:
         """`api` is the cluster's API as pods reach it."""
         self._cgroups = cgroups
@@ -222,7 +59,7 @@ class Node(Subjects[Pod]):
         self._sampling = threading.Lock()
         super().__init__(name, state, Pod)
 
-    def know(self, subject: Pod) -> Instance:
+    def register(self, subject: Pod) -> Instance:
         """Register a pod with the pin of its network: with CRI-O, a pod has no process between two containers."""
         earlier = self._known.get(subject.name)
         pin = subject.pin
@@ -230,7 +67,7 @@ class Node(Subjects[Pod]):
             pin = earlier.pin
         if not self._is_pinned(pin):
             pin = self._pin_of(subject)
-        return super().know(replace(subject, pin=pin))
+        return super().register(replace(subject, pin=pin))
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
@@ -341,12 +178,12 @@ class Node(Subjects[Pod]):
             raise PlatformError(f"the container of {pod.name} that runs the server is not known")
         return Hold(self._logs / f"{pod.namespace}_{pod.name}_{pod.uid}" / pod.server)
 
-    def _network(self, instance: Instance) -> Network | None:
+    def _network(self, instance: Instance) -> NetworkNamespace | None:
         """Return the pod's network namespace, as its pin or as a pid inside it; None if the pod is gone."""
         pod = self.subject(instance)
         return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.any_process(pod.uid)
 
-    def _existing_network(self, instance: Instance) -> Network:
+    def _existing_network(self, instance: Instance) -> NetworkNamespace:
         if (network := self._network(instance)) is None:
             raise PlatformError(f"no process of {instance.name} is on {self.name}")
         return network

@@ -18,19 +18,19 @@ from chaosblink.platforms import PlatformError
 from chaosblink.platforms.hosts import rules
 
 TABLE = "inet chaosblink"
-KNOCKS = "inet chaosblink_knocks"
+KNOCK_TABLE = "inet chaosblink_knocks"
 """The table that exists while `reached` tries connections."""
-KNOCK = Path(__file__).with_name("knock.py")
+KNOCK_PROGRAM = Path(__file__).with_name("knock.py")
 """The program that tries TCP connections from inside a pod."""
 MARK = 0x0C4A0000
 """Marks the packets of those connections, inside the pod only."""
 KNOCK_S = 0.5
 """A kernel answers a connection within milliseconds, even if its server is busy or frozen."""
-OF_SERVICES = ("kube-ipvs0", "kube-dummy-if")
+SERVICE_INTERFACES = ("kube-ipvs0", "kube-dummy-if")
 """With IPVS, kube-proxy and kube-router give every node the addresses of all Services, on these interfaces."""
-Network = int | Path
+NetworkNamespace = int | Path
 """A network namespace: the pid of any process in it, or a file that keeps it."""
-Places = dict[str, tuple[str, int]]
+AddressesByName = dict[str, tuple[str, int]]
 """Addresses and ports by name."""
 
 
@@ -41,7 +41,7 @@ def own_addresses() -> list[str]:
     """
     addresses = set()
     for interface, entries in psutil.net_if_addrs().items():
-        if interface in OF_SERVICES:
+        if interface in SERVICE_INTERFACES:
             continue
         for entry in entries:
             is_mac_address = entry.family.name == "AF_PACKET"
@@ -56,42 +56,44 @@ class Partition:
     def __init__(self, spared: Callable[[], list[str]] = own_addresses) -> None:
         self._spared = spared
 
-    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
+    def cut(
+        self, network: NetworkNamespace, inbound: bool, outbound: bool, also_spared: list[str] | None = None
+    ) -> None:
         """Drop and count every packet to or from the pod, except on its loopback, with its node and `also_spared`."""
         spared = sorted({*self._spared(), *(also_spared or [])})
-        drop_rules = rules.of_pod(rules.directions(inbound, outbound), spared)
+        drop_rules = rules.pod_partition_table(rules.directions(inbound, outbound), spared)
         replace_table(network, [drop_rules])
 
-    def reached(self, network: Network, peers: Places) -> list[str]:
+    def reached(self, network: NetworkNamespace, peers: AddressesByName) -> list[str]:
         """Return the names of the peers that answer a TCP connection from the pod.
 
         The packets bypass conntrack, or else a service mesh would redirect them to its sidecar, which accepts them all.
         """
         if not peers:
             return []
-        replace_table(network, [rules.untracked("knocks", MARK)], KNOCKS)
+        replace_table(network, [rules.notrack_table("knocks", MARK)], KNOCK_TABLE)
         try:
-            knock = [sys.executable, "-I", "-S", str(KNOCK), str(MARK), str(KNOCK_S)]
-            done = _inside(network, knock, json.dumps(peers))
+            knock = [sys.executable, "-I", "-S", str(KNOCK_PROGRAM), str(MARK), str(KNOCK_S)]
+            done = _run_inside(network, knock, json.dumps(peers))
         finally:
-            _remove_tables(network, KNOCKS)
+            _remove_tables(network, KNOCK_TABLE)
         if done.returncode:
             raise PlatformError(f"no connection could be tried from the pod: {' '.join(done.stderr.split())[-300:]}")
         return list(json.loads(done.stdout))
 
-    def mend(self, network: Network) -> None:
+    def mend(self, network: NetworkNamespace) -> None:
         """Remove all rules; no error if there are none."""
         if not is_own_network(network):  # `replace_table` never adds rules there
-            _remove_tables(network, TABLE, KNOCKS)
+            _remove_tables(network, TABLE, KNOCK_TABLE)
 
-    def run(self, network: Network, commands: str) -> str:
+    def run(self, network: NetworkNamespace, commands: str) -> str:
         """Run shell commands in the pod's network and return their output."""
-        done = _inside(network, ["sh"], commands)
+        done = _run_inside(network, ["sh"], commands)
         if done.returncode:
             raise PlatformError(" ".join((done.stderr + done.stdout).split())[-300:])
         return done.stdout.strip()
 
-    def dropped(self, network: Network) -> int | None:
+    def dropped(self, network: NetworkNamespace) -> int | None:
         """Return how many packets the rules have dropped; None if there is no partition."""
         try:
             listing = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]
@@ -106,16 +108,16 @@ class _NoTable(PlatformError):
     """The network namespace has no such table."""
 
 
-def _file(network: Network) -> Path:
+def _namespace_file(network: NetworkNamespace) -> Path:
     return network if isinstance(network, Path) else Path(f"/proc/{network}/ns/net")
 
 
-def is_own_network(network: Network) -> bool:
+def is_own_network(network: NetworkNamespace) -> bool:
     """Return whether a network namespace is that of this process, as for a pod with `hostNetwork`."""
-    return _file(network).exists() and _file(network).samefile("/proc/self/ns/net")
+    return _namespace_file(network).exists() and _namespace_file(network).samefile("/proc/self/ns/net")
 
 
-def replace_table(network: Network, lines: list[str], table: str = TABLE) -> None:
+def replace_table(network: NetworkNamespace, lines: list[str], table: str = TABLE) -> None:
     """Replace the table's contents with these chains and rules in one step."""
     if is_own_network(network):
         raise PlatformError("the victim uses its node's network, so the whole node would be cut off")
@@ -123,27 +125,27 @@ def replace_table(network: Network, lines: list[str], table: str = TABLE) -> Non
     _nft(network, ["-f", "-"], "\n".join([*reset, *lines]))
 
 
-def _remove_tables(network: Network, *tables: str) -> None:
+def _remove_tables(network: NetworkNamespace, *tables: str) -> None:
     """Remove the tables; no error if they, or the whole namespace, are gone."""
     try:
         # Adding a table first makes its deletion succeed even if it did not exist.
         commands = [f"{verb} table {table}" for table in tables for verb in ("add", "delete")]
         _nft(network, ["-f", "-"], "\n".join(commands))
     except PlatformError:
-        if _file(network).exists():
+        if _namespace_file(network).exists():
             raise
 
 
-def _inside(network: Network, command: list[str], stdin: str) -> subprocess.CompletedProcess[str]:
-    entered = ["nsenter", f"--net={_file(network)}", *command]
+def _run_inside(network: NetworkNamespace, command: list[str], stdin: str) -> subprocess.CompletedProcess[str]:
+    entered = ["nsenter", f"--net={_namespace_file(network)}", *command]
     try:
         return subprocess.run(entered, input=stdin, capture_output=True, text=True, check=False)
     except FileNotFoundError as error:
         raise PlatformError(f"{error.filename} is not installed here") from None
 
 
-def _nft(network: Network, arguments: list[str], script: str = "") -> str:
-    done = _inside(network, ["nft", *arguments], script)
+def _nft(network: NetworkNamespace, arguments: list[str], script: str = "") -> str:
+    done = _run_inside(network, ["nft", *arguments], script)
     if "list" in arguments and "No such file or directory" in done.stderr:
         raise _NoTable("there is no table")
     if done.returncode:

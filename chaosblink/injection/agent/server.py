@@ -21,19 +21,19 @@ from typing import Any
 from aiohttp import web
 
 from chaosblink.faults.effect import FaultError
-from chaosblink.injection.agent.node import Pod
+from chaosblink.injection.agent.subjects import Pod
 from chaosblink.injection.agent.verbs import Verbs
 from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.agent_client import digest
+from chaosblink.platforms.kubernetes.agent_client import token_sha256
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.lease import token_digest
-from chaosblink.platforms.kubernetes.names import ALLOWED, COMPONENT, LABEL
+from chaosblink.platforms.kubernetes.names import ALLOWED, CHAOS_LABEL, COMPONENT_LABEL
 from chaosblink.waiting import Timeout
 
 ASK_AGAIN_S = 2.0
 """Seconds after which the digest of the run's token is read from the API again."""
-STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+CONTAINER_STATUS_KEYS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
 class RunsToken:
@@ -51,7 +51,7 @@ class RunsToken:
         return self._matches(token)
 
     def _matches(self, token: str) -> bool:
-        return bool(self._digest) and hmac.compare_digest(digest(token), self._digest)
+        return bool(self._digest) and hmac.compare_digest(token_sha256(token), self._digest)
 
     def _read_digest(self) -> None:
         self._read_at = time.monotonic()
@@ -72,17 +72,17 @@ class Permission(RunsToken):
         name = str(asked["name"])
         uid = str(asked["uid"])
         try:
-            if self._api.namespace(namespace)["metadata"].get("labels", {}).get(LABEL) != ALLOWED:
-                raise FaultError(f"namespace {namespace} does not carry {LABEL}={ALLOWED}")
+            if self._api.namespace(namespace)["metadata"].get("labels", {}).get(CHAOS_LABEL) != ALLOWED:
+                raise FaultError(f"namespace {namespace} does not carry {CHAOS_LABEL}={ALLOWED}")
             manifest = self._api.pod(namespace, name)
         except PlatformError as error:
             raise FaultError(str(error)) from None
         if manifest["metadata"]["uid"] != uid or manifest["spec"].get("nodeName") != self._node:
             raise FaultError(f"{namespace}/{name} with UID {uid} is not on {self._node}")
-        component = manifest["metadata"].get("labels", {}).get(COMPONENT, "")
+        component = manifest["metadata"].get("labels", {}).get(COMPONENT_LABEL, "")
         server_name = asked.get("container") or component  # the name of the container that faults may hit
         status = manifest.get("status", {})
-        containers = [each for key in STATUSES for each in status.get(key) or []]
+        containers = [each for key in CONTAINER_STATUS_KEYS for each in status.get(key) or []]
         sidecars = [
             each["containerID"].rsplit("/", 1)[-1]  # the id in `containerd://ID`
             for each in containers
@@ -97,7 +97,7 @@ GUARD_EVERY_S = 0.5
 """Seconds between two looks of the guardian at the journal."""
 
 
-def trust(directory: Path) -> ssl.SSLContext:
+def server_tls_context(directory: Path) -> ssl.SSLContext:
     """Return the server's TLS context: `tls.crt`, `tls.key`; clients need a certificate signed by `ca.crt`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_verify_locations(directory / "ca.crt")
@@ -121,7 +121,7 @@ def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) 
         verb = verbs.known.get(request.match_info["verb"])
         if verb is None:
             return _refused(404, f"no verb {request.match_info['verb']!r}; there are {', '.join(verbs.known)}")
-        guardian.heard()  # every request shows that the run is alive
+        guardian.note_heartbeat()  # every request shows that the run is alive
         try:
             result = await asyncio.to_thread(verb, await request.json())
         except (KeyError, TypeError, ValueError) as error:
@@ -145,10 +145,10 @@ async def serve(
 ) -> None:
     """Serve and guard until `stop` is set, then undo everything before returning."""
     await _guard(guardian)  # undoes what an earlier agent on this node has left
-    guardian.forget()  # removes the records of undone faults
+    guardian.remove_closed_entries()  # removes the records of undone faults
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
-    await web.TCPSite(runner, address, port, ssl_context=trust(tls)).start()
+    await web.TCPSite(runner, address, port, ssl_context=server_tls_context(tls)).start()
     while not stop.is_set():
         await _guard(guardian)
         with suppress(TimeoutError):

@@ -16,12 +16,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from chaosblink.faults.effect import FaultError, Victim, snapshot
+from chaosblink.faults.effect import FaultError, Victim, snapshot_victim
 from chaosblink.injection import driver, journal
-from chaosblink.injection.agent.node import Node, Pod, Subject
-from chaosblink.injection.agent.partition import Places
+from chaosblink.injection.agent.node import Node
+from chaosblink.injection.agent.partition import AddressesByName
+from chaosblink.injection.agent.subjects import Pod, Subject
 from chaosblink.injection.driver import undo
-from chaosblink.injection.injection import carry_out
+from chaosblink.injection.injection import inject_planned
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
 from chaosblink.recording import traits
@@ -36,12 +37,12 @@ FaultIdentity = tuple[str, list[tuple[str, int, float]]]
 
 
 class Instances(Breakable, Protocol):
-    """The pods or nodes that an agent can break. `node.Subjects` explains the attributes."""
+    """The pods or nodes that an agent can break. `subjects.Subjects` explains the attributes."""
 
     run_addresses: list[str]
-    peers: Places
+    peers: AddressesByName
 
-    def know(self, subject: Any, /) -> Instance:
+    def register(self, subject: Any, /) -> Instance:
         """Register a subject."""
 
     def subject(self, instance: Instance) -> Subject:
@@ -80,7 +81,7 @@ class Verbs:
         for asked in body["pods"]:
             subject = self._verify(asked)
             self._verified_subjects[subject.uid] = subject
-            victim = snapshot(self._node, self._node.know(subject))
+            victim = snapshot_victim(self._node, self._node.register(subject))
             victims.append({**asdict(victim), "place": asdict(subject)})
         return victims
 
@@ -109,8 +110,8 @@ class Verbs:
         """Return the remains of a fault on the victims."""
         victims = victims_of(body)
         for victim in victims:
-            self._node.know(self._verified_once(victim.place))
-        fault = driver.of(self._node, body["fault"], body["arguments"])
+            self._node.register(self._verified_once(victim.place))
+        fault = driver.create_fault(self._node, body["fault"], body["arguments"])
         return fault.residue(victims)
 
     def inject(self, fault: str, body: Body) -> Body:
@@ -126,12 +127,12 @@ class Verbs:
             self._node.run_addresses = [str(address) for address in body.get("run_addresses", [])]
             self._node.peers = {name: (str(at), int(port)) for name, (at, port) in dict(body.get("peers", {})).items()}
             entry = journal.plan(self._node, fault, body["arguments"], body.get("selector", ""), victims, ttl)
-            effect = carry_out(self._node, entry, arm=self._arm)
+            effect = inject_planned(self._node, entry, arm=self._arm)
         return {"t0": effect.t0, "proof": effect.proof}
 
     def _verified(self, victim: Victim) -> Victim:
         """Return the victim with its verified place; FaultError if it is not allowed, or names another's processes."""
-        instance = self._node.know(self._verify(victim.place))
+        instance = self._node.register(self._verify(victim.place))
         own_pids = self._node.processes(instance)
         strangers = [
             pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.started(pid) == tick
@@ -150,7 +151,7 @@ class Verbs:
 
 def victims_of(body: Body) -> list[Victim]:
     """Return the named victims."""
-    return [journal.victim_of(content) for content in body["victims"]]
+    return [journal.victim_from_json(content) for content in body["victims"]]
 
 
 def _fault_identity(fault: str, victims: list[Victim]) -> FaultIdentity:
@@ -179,7 +180,7 @@ class PodVerbs(Verbs):
                 # Read the current restart count. If the pod or the API is gone, the last known state must do.
                 with suppress(FaultError):
                     self._verified_subjects[victim.place["uid"]] = self._verify(victim.place)
-                instance = self._pods.know(cast(Pod, self._verified_once(victim.place)))
+                instance = self._pods.register(cast(Pod, self._verified_once(victim.place)))
                 died_behind_partition = traits.of(body.get("fault", "")).silent
                 if died_behind_partition:
                     self._pods.rejoin(instance)

@@ -20,26 +20,26 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any, NamedTuple, TypeVar
 
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, time_bracket
 from chaosblink.faults.verbs import Span
-from chaosblink.injection import after_start
+from chaosblink.injection import server_output
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import Failed, Shell, assigned
+from chaosblink.platforms.hosts.shell import CommandFailed, Shell, shell_assignments
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import Timeout, until
 
-PROOF_S = 30.0
+PROOF_TIMEOUT_S = 30.0
 """Seconds for an effect that needs traffic, such as a lost packet or a failed write."""
-UNDOING_S = 150.0
+UNDO_TIMEOUT_S = 150.0
 """Seconds for an undo. Its script waits for up to a minute, perhaps after the timer has done the same."""
-FAILED = "chaosblink-failed"
+FAILURE_MARKER = "chaosblink-failed"
 """Printed after a command that has failed, so that its output can be redacted before it is shown."""
 T = TypeVar("T")
 
 
-class Hit(NamedTuple):
+class VictimEffect(NamedTuple):
     """The earliest and latest moment (ns) of the first effect on one victim, and the evidence."""
 
     earliest: int
@@ -97,7 +97,7 @@ class HostedFault:
         """Return an instance's current life; FaultError if it is down."""
         server = self._target.server(instance)
         if (life := server.lifetime()) is None:
-            raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
+            raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.describe()}")
         if why := self._target.cannot_hit(instance.name, self.builds_on or self.name) or self.refusal(server):
             raise FaultError(why)
         place = {
@@ -111,27 +111,27 @@ class HostedFault:
     def inject(self, victims: list[Victim]) -> Effect:
         """Arm every timer, then hit all victims at the same time."""
         with ExitStack() as connections:
-            shells = for_each(victims, lambda victim: self._open_armed_shell(victim, connections))
+            shells = for_each_in_parallel(victims, lambda victim: self._open_armed_shell(victim, connections))
             shell_of = dict(zip((victim.instance for victim in victims), shells, strict=True))
             asked = time.monotonic_ns()
-            hits = for_each(victims, lambda victim: self._hit(victim, shell_of[victim.instance]))
+            hits = for_each_in_parallel(victims, lambda victim: self._hit(victim, shell_of[victim.instance]))
         t0 = min(hit.earliest for hit in hits)
         proof = {
             "asked": asked,
             "signalled": t0,
             "victims": [victim.life | hit.proof for victim, hit in zip(victims, hits, strict=True)],
-            "bracket": bracket(t0, max(hit.latest for hit in hits)),
+            "bracket": time_bracket(t0, max(hit.latest for hit in hits)),
             "agents": sorted({str(server_of_victim(victim).host) for victim in victims}),
         }
         return Effect(self.name, victims, t0, proof)
 
     def revert(self, effect: Effect) -> None:
         """Undo the fault now, and cancel the timers."""
-        for_each(effect.victims, self._undo)
+        for_each_in_parallel(effect.victims, self._undo)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return a line for each trace of the fault that remains on the victims' hosts."""
-        outputs = for_each(victims, lambda victim: self._run(victim, "left"))
+        outputs = for_each_in_parallel(victims, lambda victim: self._run(victim, "left"))
         lines = []
         for victim, output in zip(victims, outputs, strict=True):
             lines += [f"{victim.instance}: {line}" for line in output.splitlines()]
@@ -141,8 +141,8 @@ class HostedFault:
         """Find the server's processes beforehand, so that the fault itself is quick and can be dated exactly."""
         shell.run("aim")
 
-    def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        return proven_by_script(self._target, victim, shell, self._function_suffix())
+    def _hit(self, victim: Victim, shell: Shell) -> VictimEffect:
+        return inject_by_script(self._target, victim, shell, self._function_suffix())
 
     def _open_armed_shell(self, victim: Victim, connections: ExitStack) -> Shell:
         """Return a new shell on the victim's host, in which the timer is armed and the fault is prepared."""
@@ -150,36 +150,38 @@ class HostedFault:
         definitions = self._definitions(victim)
         shell = connections.enter_context(server.connect())
         # The timer runs in a shell of its own, so it gets all function definitions as text.
-        for_timer = assigned(everything=server.functions() + definitions)
+        for_timer = shell_assignments(everything=server.functions() + definitions)
         shell.run(f'{definitions}{for_timer}arm {math.ceil(self.ttl)} "$everything"')
         self._prepare(victim, shell)
         return shell
 
     def _undo(self, victim: Victim) -> None:
-        self._run(victim, "undo", UNDOING_S)
+        self._run(victim, "undo", UNDO_TIMEOUT_S)
 
     def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
         """Run one of the fault's shell functions. Its output is redacted, because it may quote a server's log."""
         shell = server_of_victim(victim).shell
-        output = shell.run(f"{self._definitions(victim)}{command} || echo {FAILED}", within)
-        lines = [after_start.redacted_tail(line, self._target) for line in output.removesuffix(FAILED).splitlines()]
-        if output.endswith(FAILED):
+        output = shell.run(f"{self._definitions(victim)}{command} || echo {FAILURE_MARKER}", within)
+        lines = [
+            server_output.redacted_tail(line, self._target) for line in output.removesuffix(FAILURE_MARKER).splitlines()
+        ]
+        if output.endswith(FAILURE_MARKER):
             why = "; ".join(lines[-3:]) or f"{command} has failed"
-            raise Failed(f"{shell.host}: {why}")
+            raise CommandFailed(f"{shell.host}: {why}")
         return "\n".join(lines)
 
     def _definitions(self, victim: Victim) -> str:
         """Return the fault's shell text. The token tells this fault's files and rules from those of others."""
         identity = {"token": victim.place["token"], "fault": self._function_suffix()}
-        return f"{assigned(**self.variables() | identity)}{self.script}\n"
+        return f"{shell_assignments(**self.variables() | identity)}{self.script}\n"
 
 
-def proven_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> Hit:
+def inject_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> VictimEffect:
     """Call the shell function `inject_ENDING`, and wait until `proof_ENDING` prints evidence."""
-    sent = timed(shell, f"inject_{ending}").earliest
+    sent = run_timed(shell, f"inject_{ending}").earliest
     awaited = f"it has an effect on {victim.instance}"
-    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, awaited, every=0.1)
-    return Hit(sent, time.monotonic_ns(), {"evidence": after_start.redacted_tail(evidence, target)})
+    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_TIMEOUT_S, awaited, every=0.1)
+    return VictimEffect(sent, time.monotonic_ns(), {"evidence": server_output.redacted_tail(evidence, target)})
 
 
 def server_of_victim(victim: Victim) -> HostedServer:
@@ -187,7 +189,7 @@ def server_of_victim(victim: Victim) -> HostedServer:
     return server_of(victim.place["server"], victim.place["entry"])
 
 
-def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
+def for_each_in_parallel(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
     """Call a function for all victims at once, and return the results; FaultError if one fails."""
     try:
         with ThreadPoolExecutor(len(victims) or 1) as pool:
@@ -196,7 +198,7 @@ def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
         raise FaultError(str(error)) from None
 
 
-def timed(shell: Shell, command: str, within: float = 60.0) -> Span:
+def run_timed(shell: Shell, command: str, within: float = 60.0) -> Span:
     """Run a command, and return the times of its sending and of its answer."""
     sent = time.monotonic_ns()
     shell.run(command, within)

@@ -25,15 +25,15 @@ from functools import cached_property
 from typing import Any
 
 from chaosblink.faults.effect import FaultError, Victim
-from chaosblink.faults.verbs import NOT_CONNECTED, Span, first_drop
-from chaosblink.injection.hosted.fault import PROOF_S, server_of_victim, timed
+from chaosblink.faults.verbs import NOT_CONNECTED, Span, wait_for_first_drop
+from chaosblink.injection.hosted.fault import PROOF_TIMEOUT_S, run_timed, server_of_victim
 from chaosblink.injection.partition_proof import PartitionProof
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.hosts import lifelines, reach, rules
+from chaosblink.platforms.hosts import lifelines, reach, rules, socket_table
 from chaosblink.platforms.hosts.client_side import ClientSide
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import own_network_id
-from chaosblink.platforms.hosts.shell import Failed, Shell, assigned
+from chaosblink.platforms.hosts.shell import CommandFailed, Shell, shell_assignments
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.system.holder import HOLDER
 
@@ -76,7 +76,7 @@ class HostedNetwork:
         self._proof = PartitionProof(self._target, self.victim.instance, clients, spared, group, client_side)
         self._prepare_shell(cut.variables())
 
-    def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
+    def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
         self._directions = directions
         if queue:  # a delay drops nothing, so it cannot cut ssh
@@ -99,7 +99,7 @@ class HostedNetwork:
         """Load the planned rules, and return the interval in which that happened."""
         if self._needs_trial:
             return Span(_cut_on_trial(self._shell), time.monotonic_ns())
-        return timed(self._shell, "cut_off")
+        return run_timed(self._shell, "cut_off")
 
     def prove_drop(self, after: int, within: float) -> Span:
         """Wait for the first dropped packet, and return the interval in which it was dropped.
@@ -111,8 +111,10 @@ class HostedNetwork:
         # That check has tried the server's port, if it has one, and the routes to its peers.
         if partition_was_checked and (self.instance.port or self.evidence["unreachable"]):
             return Span(after, time.monotonic_ns())
-        within = max(within, PROOF_S)
-        self.evidence |= first_drop(self.victim.instance, lambda: int(self.run("dropped")), after, within, every=0.01)
+        within = max(within, PROOF_TIMEOUT_S)
+        self.evidence |= wait_for_first_drop(
+            self.victim.instance, lambda: int(self.run("dropped")), after, within, every=0.01
+        )
         return Span(self.evidence["first_drop_after"], self.evidence["first_drop_before"])
 
     def prove_partition(self) -> None:
@@ -128,7 +130,7 @@ class HostedNetwork:
         """Bring the shell into the victim's network, where `cut_off` then applies the rules."""
         if isinstance(self._server, Container):
             self._shell.enter("in_network")
-        self._shell.run(f'{self._definitions}{assigned(**variables)}eval "$firewall"')
+        self._shell.run(f'{self._definitions}{shell_assignments(**variables)}eval "$firewall"')
 
     def _rules(self, client_side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
         if self._network.get("cuts") == "processes":
@@ -144,7 +146,7 @@ class HostedNetwork:
             self._directions,
             clients=self._spared_client_addresses(),
             ports=sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
-            outer=reach.silenced_devices(self._server, self._network),  # the devices on which ARP stops too
+            outer=reach.arp_filterable_devices(self._server, self._network),  # the devices on which ARP stops too
         )
         if client_side and client_side.addresses:
             ports = sorted({*cut.ports, *client_side.victim.listening()})
@@ -157,7 +159,7 @@ class HostedNetwork:
 
     def _spare_lifelines(self, cut: rules.NetworkCut, on_machine: list[Instance]) -> rules.NetworkCut:
         """Return a machine's rules with exceptions for what it must not lose: our ssh login and its network disks."""
-        needed = lifelines.find(self._shell)
+        needed = lifelines.find_lifelines(self._shell)
         used_by_clients = {each.address for each in on_machine} if cut.clients else set()
         return replace(
             cut,
@@ -180,15 +182,15 @@ class HostedNetwork:
         paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in roots.items()]
         pids_of_groups = [self._pids_in_group(path) for path in paths]
         mount = shell.run("cgroups")
-        tcp_sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
+        tcp_sockets = socket_table.parse_ss(shell.run("ss -Htanp 2>/dev/null"))
         groups = []
         for path, group_pids in zip(paths, pids_of_groups, strict=True):
-            groups.append(rules.Group(path, mount, [each for each in tcp_sockets if each.pids & group_pids]))
+            groups.append(rules.Cgroup(path, mount, [each for each in tcp_sockets if each.pids & group_pids]))
         *client_groups, server_group = groups
 
         run_addresses = [] if run_is_here else self._spared_client_addresses()
         proxy_addresses = client_side.addresses if client_side else []
-        udp_sockets = rules.sockets(shell.run("ss -Huanp 2>/dev/null"))
+        udp_sockets = socket_table.parse_ss(shell.run("ss -Huanp 2>/dev/null"))
         server_pids = pids_of_groups[-1]
         return rules.ProcessCut(
             self._token,
@@ -200,7 +202,7 @@ class HostedNetwork:
         )
 
     def _pids_in_group(self, path: str) -> set[int]:
-        listed = self._shell.run(f'{assigned(group=path)}members "$group"')
+        listed = self._shell.run(f'{shell_assignments(group=path)}members "$group"')
         return {int(pid) for pid in listed.split()}
 
     def _client_processes(self, client_side: ClientSide | None, run_is_here: bool) -> dict[str, str]:
@@ -235,10 +237,10 @@ def _cut_on_trial(shell: Shell) -> int:
     """Cut off a machine, and return when that was asked. Its timer soon ends a partition that also cuts ssh."""
     shell.run(f"on_trial {TRIAL_S}")
     try:
-        sent, _ = timed(shell, "cut_off", TRIAL_S)
+        sent, _ = run_timed(shell, "cut_off", TRIAL_S)
         shell.run(f"echo {'x' * 2**14}", TRIAL_S)  # small packets may pass where large ones do not
         shell.run("confirm", TRIAL_S)
-    except Failed:  # the host has answered, so ssh works
+    except CommandFailed:  # the host has answered, so ssh works
         raise
     except PlatformError:  # no answer
         why = "so it takes a way that the suite does not know; connect without a tunnel"

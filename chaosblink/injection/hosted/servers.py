@@ -16,15 +16,15 @@ import time
 from chaosblink.faults.effect import FaultError, Victim
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import NO_FILES, Leftover, Span
-from chaosblink.injection import journal
-from chaosblink.injection.hosted.fault import proven_by_script, server_of_victim, timed
+from chaosblink.injection import round_timeline
+from chaosblink.injection.hosted.fault import inject_by_script, run_timed, server_of_victim
 from chaosblink.injection.hosted.network import HostedNetwork
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.shell import Shell
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.waiting import until
 
-EFFECT_S = 15.0
+SIGNAL_TIMEOUT_S = 15.0
 """Seconds for a signal to act."""
 SHUTDOWN_S = 120.0
 """More than systemd's default of 90 s for an orderly shutdown."""
@@ -35,7 +35,7 @@ def kills_behind_partition(fault: ServerFault) -> bool:
     return {Leftover.PARTITION, Leftover.DEAD} <= {*fault.leaves}
 
 
-def dies_last(fault: ServerFault, victim: Victim) -> bool:
+def is_killed_by_undo(fault: ServerFault, victim: Victim) -> bool:
     """Return whether the victim stays frozen, and is killed only by the undo.
 
     A container's network ends with it, and its engine would then refuse and close the clients' connections.
@@ -43,7 +43,7 @@ def dies_last(fault: ServerFault, victim: Victim) -> bool:
     return kills_behind_partition(fault) and isinstance(server_of_victim(victim), Container)
 
 
-class OnHost:
+class HostedVerbs:
     """One victim on its host. Each victim of a fault has its own object and its own thread."""
 
     def __init__(self, target: HostsTarget, fault: ServerFault, network: HostedNetwork, shell: Shell) -> None:
@@ -53,7 +53,7 @@ class OnHost:
         self._shell = shell
         self._victim = network.victim
         self._name = self._victim.instance
-        self._dies_last = dies_last(fault, self._victim)
+        self._dies_last = is_killed_by_undo(fault, self._victim)
         self.evidence = network.evidence
         self.networks = [network]
 
@@ -78,12 +78,12 @@ class OnHost:
             # Our shell has entered the container's network, and cannot pause it. `_kill_behind_partition` does that.
             self.evidence["frozen_at"] = time.monotonic_ns()
         else:
-            self.evidence["frozen_at"] = timed(self._shell, "freeze").earliest
+            self.evidence["frozen_at"] = run_timed(self._shell, "freeze").earliest
 
     def freeze(self) -> Span:
         """Pause a container, or send SIGSTOP to another server's processes, and wait for the effect."""
-        span = timed(self._shell, "freeze")
-        _prove(self._shell, "is_frozen", f"{self._name} is frozen")
+        span = run_timed(self._shell, "freeze")
+        _wait_until(self._shell, "is_frozen", f"{self._name} is frozen")
         self.evidence["frozen_at"] = span.earliest
         return span
 
@@ -93,23 +93,23 @@ class OnHost:
         self.evidence["held_down"] = held
         if kills_behind_partition(self._fault):
             return self._kill_behind_partition()
-        span = timed(self._shell, "kill_all")
+        span = run_timed(self._shell, "kill_all")
         if held:
             self._shell.run("keep_down", SHUTDOWN_S)
-        _prove(self._shell, "is_down" if held else "has_died", f"{self._name} is gone")
+        _wait_until(self._shell, "is_down" if held else "has_died", f"{self._name} is gone")
         self.evidence["gone_at"] = span.earliest
         return span
 
     def stop(self) -> Span:
         """Shut the server down. That takes effect at some moment between the request and its end."""
-        asked = timed(self._shell, "stop", SHUTDOWN_S).earliest
-        _prove(self._shell, "is_down", f"{self._name} has stopped", SHUTDOWN_S)
+        asked = run_timed(self._shell, "stop", SHUTDOWN_S).earliest
+        _wait_until(self._shell, "is_down", f"{self._name} has stopped", SHUTDOWN_S)
         self.evidence["gone_at"] = time.monotonic_ns()
         return Span(asked, self.evidence["gone_at"])
 
     def trace(self) -> Span:
         """Attach strace, and wait until it has failed or delayed one system call."""
-        hit = proven_by_script(self._target, self._victim, self._shell, ending=Leftover.TRACED.value)
+        hit = inject_by_script(self._target, self._victim, self._shell, ending=Leftover.TRACED.value)
         self.evidence |= hit.proof
         if self._fills_disk():  # the plan's second line says how our imitation differs from a real full disk
             self.evidence["differs"] = self._shell.run('sed -n 2p "$(folder)/plan"')
@@ -119,7 +119,7 @@ class OnHost:
         """Let the fault check its effect on the run's clients, and show the user any remark that it has."""
         instance = self._network.instance
         if instance.port and (remark := self._fault.check_clients(self._target, instance)):
-            journal.mark("mark", {"text": remark, journal.TO_USER: True})
+            round_timeline.add_event("mark", {"text": remark, round_timeline.TO_USER: True})
 
     def _kill_behind_partition(self) -> Span:
         """Prove the partition while the frozen server's ports are still open, and only then kill the server."""
@@ -128,11 +128,11 @@ class OnHost:
         if self._dies_last:
             on_host = server_of_victim(self._victim).shell
             on_host.run("freeze")
-        _prove(on_host, "is_frozen", f"{self._name} stands still")
+        _wait_until(on_host, "is_frozen", f"{self._name} stands still")
         self._network.prove_partition()
         if not self._dies_last:
             self._shell.run("kill_all; keep_down", SHUTDOWN_S)
-            _prove(self._shell, "is_down", f"{self._name} is gone")
+            _wait_until(self._shell, "is_down", f"{self._name} is gone")
             self.evidence["gone_at"] = time.monotonic_ns()
         return Span(asked, time.monotonic_ns())
 
@@ -150,6 +150,6 @@ class OnHost:
         return not self._fault.variables(self._victim)["calls"]
 
 
-def _prove(shell: Shell, condition: str, what: str, within: float = EFFECT_S) -> None:
+def _wait_until(shell: Shell, condition: str, what: str, within: float = SIGNAL_TIMEOUT_S) -> None:
     """Wait until the shell command `condition` succeeds; Timeout, which names `what`, if it does not."""
     until(lambda: shell.succeeds(condition), within, what, every=0.05)

@@ -22,14 +22,20 @@ from typing import Any
 from chaosblink.faults import storage
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Leftover, reworded
+from chaosblink.faults.verbs import Leftover, rename_fault_in
 from chaosblink.injection import after_start, journal
-from chaosblink.injection.hosted.fault import UNDOING_S, Hit, HostedFault, for_each, server_of_victim
+from chaosblink.injection.hosted.fault import (
+    UNDO_TIMEOUT_S,
+    HostedFault,
+    VictimEffect,
+    for_each_in_parallel,
+    server_of_victim,
+)
 from chaosblink.injection.hosted.network import HostedNetwork
-from chaosblink.injection.hosted.servers import OnHost, dies_last, kills_behind_partition
+from chaosblink.injection.hosted.servers import HostedVerbs, is_killed_by_undo, kills_behind_partition
 from chaosblink.instances import Instance
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import Failed, Shell, assigned, script
+from chaosblink.platforms.hosts.shell import CommandFailed, Shell, load_script, shell_assignments
 from chaosblink.platforms.hosts.target import HostsTarget
 
 _NETWORK_STATES = {Leftover.PARTITION, Leftover.RULES}
@@ -37,7 +43,7 @@ _DOWN_STATES = {Leftover.DEAD, Leftover.STOPPED}
 
 
 @cache
-def wrapped(fault_class: type[ServerFault]) -> type[HostedFault]:
+def hosted_class_for(fault_class: type[ServerFault]) -> type[HostedFault]:
     """Return the class of this fault on hosts, which takes the same arguments."""
     first_basic_fault = next(iter(fault_class.traits.builds_on), "")
     members = {
@@ -50,7 +56,7 @@ def wrapped(fault_class: type[ServerFault]) -> type[HostedFault]:
 
 
 class _Wrapper(HostedFault):
-    """Runs the `hit` of a `ServerFault` once for each victim, with an `OnHost` that acts on that victim's host."""
+    """Runs the `hit` of a `ServerFault` once for each victim, with an `HostedVerbs` that acts on that victim's host."""
 
     fault_class: type[ServerFault]
     _suffix = "everything"
@@ -59,13 +65,13 @@ class _Wrapper(HostedFault):
         super().__init__(target)
         self._fault = self.fault_class(target, *values, **arguments)
         self._leaves = set(self.fault_class.leaves)
-        self._servers: dict[str, OnHost] = {}
+        self._servers: dict[str, HostedVerbs] = {}
 
     @classmethod
     def refusal(cls, server: HostedServer) -> str:
         """Return why a server does not allow the fault. The callers check the first basic fault themselves."""
         for basic in cls.fault_class.traits.builds_on[1:]:
-            if why := reworded(server.cannot(basic), basic, cls.name):
+            if why := rename_fault_in(server.cannot(basic), basic, cls.name):
                 return why
         return cls.fault_class.host_lacks(server)
 
@@ -92,7 +98,7 @@ class _Wrapper(HostedFault):
         effect = super().inject(victims)
         restarts_at_once = Leftover.DEAD in self._leaves and not self._fault.stays_down
         if restarts_at_once:  # the server may have no supervisor, so the undo starts it
-            for_each(victims, self._undo)
+            for_each_in_parallel(victims, self._undo)
         cut = {"cut": effect.t0} if Leftover.PARTITION in self._leaves else {}
         return replace(effect, proof=effect.proof | self._fault.settings | cut)
 
@@ -120,45 +126,45 @@ class _Wrapper(HostedFault):
         """Return whether anything of the fault is in place. Unlike `residue`, this ignores the armed timer."""
         return bool(self._run(victim, "left_everything"))
 
-    def restore(self, effect: Effect) -> storage.Undone:
+    def restore(self, effect: Effect) -> storage.Restored:
         """End a fault of the disk, and wait until the servers work. The script starts one that is down or stuck."""
-        for_each(effect.victims, lambda victim: self._run(victim, "end_disk"))
+        for_each_in_parallel(effect.victims, lambda victim: self._run(victim, "end_disk"))
         ended = time.monotonic_ns()
-        notes_by_victim = for_each(effect.victims, self._restore_one)
-        return storage.Undone(at=ended, notes=[note for notes in notes_by_victim for note in notes])
+        notes_by_victim = for_each_in_parallel(effect.victims, self._restore_one)
+        return storage.Restored(at=ended, notes=[note for notes in notes_by_victim for note in notes])
 
     def _prepare(self, victim: Victim, shell: Shell) -> None:
         network = HostedNetwork(self._target, victim, shell, self._definitions(victim))
-        servers = OnHost(self._target, self._fault, network, shell)
+        servers = HostedVerbs(self._target, self._fault, network, shell)
         self._servers[victim.instance] = servers
         servers.prepare()
 
-    def _hit(self, victim: Victim, shell: Shell) -> Hit:  # noqa: ARG002
+    def _hit(self, victim: Victim, shell: Shell) -> VictimEffect:  # noqa: ARG002
         servers = self._servers[victim.instance]
         span = self._fault.hit(servers)
-        return Hit(span.earliest, span.latest, proof=servers.evidence)
+        return VictimEffect(span.earliest, span.latest, proof=servers.evidence)
 
     def _undo(self, victim: Victim) -> None:
         """Undo the fault on one victim. If that restarts it, find its new address and run the user's `after_start`."""
         if not self._leaves & _DOWN_STATES:
             super()._undo(victim)
             return
-        with after_start.helped(self._target, victim):
+        with after_start.running_after_restart(self._target, victim):
             super()._undo(victim)
             self._target.relocate(victim.instance)
 
     def _restore_one(self, victim: Victim) -> list[str]:
         """Undo a disk fault on one victim, and return what the user should know about its recovery."""
         try:
-            self._run(victim, "undo", 2 * UNDOING_S)
-        except Failed as error:
+            self._run(victim, "undo", 2 * UNDO_TIMEOUT_S)
+        except CommandFailed as error:
             after_start.tell_user(f"{victim.instance} did not come back: {error}")
             raise
         life = server_of_victim(victim).lifetime()
         has_survived = life and life.pid == victim.pid
-        with nullcontext() if has_survived else after_start.helped(self._target, victim):
+        with nullcontext() if has_survived else after_start.running_after_restart(self._target, victim):
             self._target.relocate(victim.instance)
-        return storage.notes(victim.instance, self._run(victim, "collect_states").split())
+        return storage.recovery_notes(victim.instance, self._run(victim, "collect_states").split())
 
     def _check_restart(self, instance: Instance) -> None:
         """Raise FaultError if a restart would end a partition that is open on this server."""
@@ -170,19 +176,19 @@ class _Wrapper(HostedFault):
     def _definitions(self, victim: Victim) -> str:
         """Return the fault's whole shell text, which the timer gets too."""
         text = super()._definitions(victim)
-        text += f"{assigned(**self._fault.variables(victim))}{self._fault.script}\n"
+        text += f"{shell_assignments(**self._fault.variables(victim))}{self._fault.script}\n"
         if self._leaves & _NETWORK_STATES:
-            text += assigned(**victim.place["network"])
+            text += shell_assignments(**victim.place["network"])
             # partition.sh runs `$firewall` in a new shell in the victim's network, which needs the text so far too.
-            text += assigned(firewall=text + script("firewall"))
-            text += script("partition")
+            text += shell_assignments(firewall=text + load_script("firewall"))
+            text += load_script("partition")
         if Leftover.TRACED in self._leaves:
-            text += storage.functions(victim.place["component"])
+            text += storage.disk_functions(victim.place["component"])
         undo_calls = [f"undo_{state.value}" for state in self._fault.leaves]
         if kills_behind_partition(self._fault):
             # A container stays frozen during a power-off, and `kill_last` in unheard.sh kills it before the undo.
-            text += assigned(dies_last="yes" if dies_last(self._fault, victim) else "")
-            text += script("unheard")
+            text += shell_assignments(dies_last="yes" if is_killed_by_undo(self._fault, victim) else "")
+            text += load_script("unheard")
             undo_calls = ["kill_last", *(call for call in undo_calls if call != "undo_pause")]  # undo_kill thaws too
         left_calls = [f"left_{state.value}" for state in self._fault.leaves]
         text += f"undo_everything() {{ {'; '.join(undo_calls)}; }}\n"

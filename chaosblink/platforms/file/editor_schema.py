@@ -23,7 +23,7 @@ from chaosblink.system import plugins, scalars
 from chaosblink.system.schemas import Schema
 
 _DURATION: Schema = {"type": ["string", "number"], "pattern": r"^\+?[0-9.][0-9.a-zA-Z ]*$", "minimum": 0}
-_DURATIONS = (*method_settings.TIMES, FAILOVER_WITHIN, "limit")
+_DURATIONS = (*method_settings.DURATION_KEYS, FAILOVER_WITHIN, "limit")
 _SWITCH: list[Schema] = [
     {"type": "boolean"},
     {"type": "integer", "minimum": 0, "maximum": 1},
@@ -59,7 +59,7 @@ def build() -> Schema:
     return {
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "BlinkChaos platform file",
-        **_as_written(key="", checked=whole_file),
+        **_for_editors(key="", checked=whole_file),
     }
 
 
@@ -73,16 +73,16 @@ def _checked_keys(kinds: Iterable[str], place: str) -> dict[str, Schema]:
     return dict(platform_file.schema(sample)["properties"])
 
 
-def _as_written(key: str, checked: Schema) -> Schema:
+def _for_editors(key: str, checked: Schema) -> Schema:
     """Return a schema that accepts every way of writing a key's value."""
     node = dict(checked)
     if "properties" in node:
-        node["properties"] = {name: _as_written(name, inner) for name, inner in node["properties"].items()}
+        node["properties"] = {name: _for_editors(name, inner) for name, inner in node["properties"].items()}
     if "anyOf" in node:
-        node["anyOf"] = [_as_written("", inner) for inner in node["anyOf"]]
+        node["anyOf"] = [_for_editors("", inner) for inner in node["anyOf"]]
     for word in ("items", "propertyNames", "additionalProperties"):
         if isinstance(node.get(word), dict):
-            node[word] = _as_written("", node[word])
+            node[word] = _for_editors("", node[word])
     if "pattern" in node:
         node["pattern"] = node["pattern"].replace(r"(?a)\A", "^").replace(r"\Z", "$")
     takes = node.pop("description", "")

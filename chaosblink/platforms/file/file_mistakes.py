@@ -4,7 +4,7 @@ A platform file is the YAML in which the user describes their servers. It has on
 becomes a `Part`. The entry's *place* says where they run: in a cluster, in containers, on machines, as local processes,
 or behind a managed endpoint. Each function yields one line for each mistake, and the user sees the first.
 
-A store is a kind of server that keeps data. `part.written` is an entry as the user wrote it, and `part.entry` is what
+A store is a kind of server that keeps data. `part.written` is an entry as the user wrote it, and `part.product` is what
 its product declares about such entries. The file's `paths` are HTTP requests to the user's own application.
 """
 
@@ -17,10 +17,10 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY
-from chaosblink.platforms.file import path_keys, server_keys
-from chaosblink.platforms.file.file_parts import Part, Parts, own_ports
-from chaosblink.platforms.file.file_schema import ACCOUNT, LOCUSTFILE, NOT_SERVERS, PATHS
-from chaosblink.platforms.file.method_settings import Description
+from chaosblink.platforms.file import path_mistakes, server_keys
+from chaosblink.platforms.file.file_parts import Part, Parts, ports_by_server
+from chaosblink.platforms.file.file_schema import ACCOUNT, LOCUSTFILE, NON_SERVER_KEYS, PATHS
+from chaosblink.platforms.file.method_settings import FileSettings
 from chaosblink.platforms.file.place_keys import (
     AFTER_START,
     AFTER_START_INPUT,
@@ -30,15 +30,15 @@ from chaosblink.platforms.file.place_keys import (
     MACHINES,
     PLACES,
     PROCESSES,
-    SOURCE,
+    SECRET_SOURCE_SCHEMA,
 )
 from chaosblink.system import plugins, schemas
 from chaosblink.system.text_files import FileError
 
 
-def unknown_kinds(content: dict[str, Any]) -> Iterator[str]:
+def unknown_components(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each entry of servers that no installed package knows, unless its name is only misspelt."""
-    known = [*components.describable(), *NOT_SERVERS]
+    known = [*components.describable(), *NON_SERVER_KEYS]
     for name in content:
         if name in known or schemas.did_you_mean(name, known):
             continue
@@ -50,23 +50,26 @@ def unknown_kinds(content: dict[str, Any]) -> Iterator[str]:
 
 def misplaced_collections(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each list or mapping where text belongs, without quoting a possible secret."""
-    for kind in (name for name in content if name not in NOT_SERVERS):
+    for kind in (name for name in content if name not in NON_SERVER_KEYS):
         for key, value in content[kind].items():
-            if key == ACCOUNT and not all_sources(value):  # the schema's message would show a password
-                yield f"{kind}.{ACCOUNT}: each value takes {SOURCE['description']}, as in {{password: env:PGPASSWORD}}"
+            if key == ACCOUNT and not has_only_secret_sources(value):  # the schema's message would show a password
+                sources = SECRET_SOURCE_SCHEMA["description"]
+                yield f"{kind}.{ACCOUNT}: each value takes {sources}, as in {{password: env:PGPASSWORD}}"
             if isinstance(value, dict | list) and key not in ("keys", ACCOUNT, "pid_file", "port", *PLACES):
                 yield f"{kind}.{key}: it takes one line of text, no list or mapping"
 
 
-def all_sources(account: Any) -> bool:
+def has_only_secret_sources(account: Any) -> bool:
     """Return whether each value of an account says where a secret is, and is not one itself."""
-    return isinstance(account, dict) and all(re.search(SOURCE["pattern"], str(each)) for each in account.values())
+    return isinstance(account, dict) and all(
+        re.search(SECRET_SOURCE_SCHEMA["pattern"], str(each)) for each in account.values()
+    )
 
 
 def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
     """Yield a line for each key that does not fit the others. Servers that are `only_read` need no `start`."""
     try:
-        Description(parts.content)  # reading the experiments' settings checks them
+        FileSettings(parts.content)  # reading the experiments' settings checks them
     except FileError as error:
         yield str(error)
     yield from server_keys.contradictions(parts.content)
@@ -76,8 +79,8 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
         yield "it has managed services and other servers; write a file for each"
     for part in parts.values():
         yield from _contradictions_in_entry(part, parts, only_read)
-    yield from _checked_by_others(parts)
-    yield from path_keys.mistakes(parts.paths, parts.namespaces)
+    yield from _mistakes_in_plugin_keys(parts)
+    yield from path_mistakes.mistakes_in_paths(parts.paths, parts.namespaces)
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
@@ -85,17 +88,17 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
 
 def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
     """Yield the contradictions within one entry."""
-    kind = part.kind
+    kind = part.component
     if part.place == MANAGED_ENDPOINT and kind not in plugins.installed("stores"):
         yield f"{kind}.{MANAGED_ENDPOINT}: only a store can be tested through an endpoint"
     if part.place in (MACHINES, PROCESSES) and not only_read:
         yield from _missing_commands(part)
     lists_several_hosts = "," in part.service
-    if lists_several_hosts and not part.entry.has_data:
+    if lists_several_hosts and not part.product.has_data:
         yield f"{kind}.service: only a store takes a list; name one host"
-    if lists_several_hosts and part.place == MANAGED_ENDPOINT and not part.entry.endpoint_may_be_a_list:
+    if lists_several_hosts and part.place == MANAGED_ENDPOINT and not part.product.endpoint_may_be_a_list:
         yield f"{kind}.{MANAGED_ENDPOINT}: name one host, the one for writes"
-    for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
+    for stranger in sorted(ports_by_server(part.written).keys() - part.servers.keys()):
         yield f"{kind}.port: {stranger} is not one of its {part.place}"
     addresses = [] if part.place == CLUSTER else [*part.service.split(","), *part.servers.values()]
     for address in addresses:
@@ -116,13 +119,13 @@ def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Itera
             shlex.split(part.written.get(key, ""))
         except ValueError:
             yield f"{kind}.{key}: close its quotes"
-    yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
+    yield from (f"{kind}.{line}" for line in part.product.contradictions(part.written))
     yield from _unknown_libraries(part)
-    if (owner := part.entry.account_of) and owner not in parts:
+    if (owner := part.product.account_of) and owner not in parts:
         yield f"{kind}: it uses the account of {owner}, so describe that too"
 
 
-def _checked_by_others(parts: Parts) -> Iterator[str]:
+def _mistakes_in_plugin_keys(parts: Parts) -> Iterator[str]:
     """Yield the mistakes in keys that other packages own. An entry point `chaosblink.file_checks` checks each."""
     for key in plugins.installed("file_checks"):
         if key in parts.content:
@@ -133,22 +136,24 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
     """Yield a line for each client library in an entry that none of the store's test clients uses."""
     if (named := part.written.get(LIBRARIES_SETTING, NO_LIBRARY)) == NO_LIBRARY:
         return
-    clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
+    clients = (
+        components.store_class(part.component).stock_clients if part.component in plugins.installed("stores") else ()
+    )
     # A stock client is a test client with a library's default settings. Its name is the library's, up to a `+`.
     known = dict.fromkeys(client.partition("+")[0] for client in clients)
     for name in named.split(","):
         if name not in map(str.lower, known):
             step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
-            yield f"{part.kind}.{LIBRARIES_SETTING}: no stock client uses {name}; {step}"
+            yield f"{part.component}.{LIBRARIES_SETTING}: no stock client uses {name}; {step}"
 
 
 def _missing_commands(part: Part) -> Iterator[str]:
     """Yield what an entry lacks to find and to start its servers."""
     commands = [key for key in ("pid_file", "start", "stop") if key in part.written]
     if "unit" in part.written and commands:
-        yield f"{part.kind}.{commands[0]} is not used with a unit; remove one of them"
+        yield f"{part.component}.{commands[0]} is not used with a unit; remove one of them"
     if "unit" not in part.written and not {"pid_file", "start"} <= {*commands}:
-        yield f"{part.kind}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
+        yield f"{part.component}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
     has_placeholder = "{name}" in str(part.written.get("unit", part.written.get("pid_file")))
     if part.place == PROCESSES and len(part.servers) > 1 and not has_placeholder:
-        yield f"{part.kind}: write {{name}} in its unit or pid_file, where the servers differ"
+        yield f"{part.component}: write {{name}} in its unit or pid_file, where the servers differ"

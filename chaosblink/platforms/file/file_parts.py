@@ -24,7 +24,7 @@ from chaosblink.instances import (
     split_hosts,
 )
 from chaosblink.platforms.file import server_keys
-from chaosblink.platforms.file.file_schema import LOCUSTFILE, NOT_SERVERS, PATHS
+from chaosblink.platforms.file.file_schema import LOCUSTFILE, NON_SERVER_KEYS, PATHS
 from chaosblink.platforms.file.place_keys import AFTER_START, CLUSTER, files_in_pod, place_of
 from chaosblink.system import redaction
 from chaosblink.system.state import write_private
@@ -34,7 +34,7 @@ from chaosblink.system.state import write_private
 class Part:
     """One entry of the file, with defaults. docs/reference/platform-file.md explains the keys."""
 
-    kind: str
+    component: str
     namespace: str = ""
     selector: str = ""
     port: int = 0
@@ -52,23 +52,23 @@ class Part:
     log: str | bool = True
 
     @property
-    def entry(self) -> type[Entry]:
+    def product(self) -> type[Entry]:
         """The keys and the account that this kind of server takes, as its product declares them."""
-        return components.entry_of(self.kind)
+        return components.entry_of(self.component)
 
     @property
     def is_client(self) -> bool | None:
         """Whether its servers are proxies or applications, as a pooler's are; None if the file leaves that open."""
         if server_keys.CLIENT in self.written:
             return bool(self.written[server_keys.CLIENT] == "yes")
-        if is_other(self.kind):  # an entry under `servers`, whose product we do not know
+        if is_other(self.component):  # an entry under `servers`, whose product we do not know
             return None
-        return bool(self.entry.account_of)  # a server that uses another's account is a proxy in front of it
+        return bool(self.product.account_of)  # a server that uses another's account is a proxy in front of it
 
     @property
     def endpoints(self) -> dict[str, str]:
         """The product's own settings that name a host and a port."""
-        named = [key for key, setting in self.entry.settings.items() if setting.is_endpoint]
+        named = [key for key, setting in self.product.settings.items() if setting.is_endpoint]
         return {key: self.written[key] for key in named if key in self.written}
 
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
@@ -76,12 +76,12 @@ class Part:
 
         `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
         """
-        settings, secrets = self.entry.for_clients(values, host)
+        settings, secrets = self.product.for_clients(values, host)
         passed = ("hand_over", AFTER_START, MANAGED_ENDPOINT, LIBRARIES_SETTING, *SERVICE_GUARANTEES)
         settings |= {key: self.written[key] for key in passed if key in self.written}
         if "," in self.service:  # applications get a list of hosts
             settings |= {HOST_LIST_SETTING: "yes"}
-        files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
+        files = {name: private / f"{self.component}-{name}" for name in secrets if name not in settings}
         for name, file in files.items():
             write_private(file, secrets[name].encode())
         return Service(*entrance, settings, {name: str(file) for name, file in files.items()})
@@ -95,16 +95,16 @@ class Part:
     def servers(self) -> dict[str, str]:
         """Outside a cluster, each server's name with the address that the file gives for it, or with none."""
         if self.place == MANAGED_ENDPOINT:
-            return {f"{self.kind}-{MANAGED_ENDPOINT}": self.service}
+            return {f"{self.component}-{MANAGED_ENDPOINT}": self.service}
         named = self.written.get(self.place, {})
         return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
 
     @property
     def names(self) -> list[str]:
         """The names by which a run's records refer to its servers and their data. They are not redacted as secrets."""
-        settings = (str(self.written.get(key, "")) for key in self.entry.settings)
+        settings = (str(self.written.get(key, "")) for key in self.product.settings)
         places = [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector]
-        first_shard = f"{self.kind}-1"  # the records of a sharded store's clients are named after the shard
+        first_shard = f"{self.component}-1"  # the records of a sharded store's clients are named after the shard
         return [first_shard, *places, *settings]
 
     @property
@@ -114,7 +114,7 @@ class Part:
 
     def port_of(self, server: str) -> int:
         """Return the port on which one of the servers listens."""
-        return int(own_ports(self.written).get(server, self.port))
+        return int(ports_by_server(self.written).get(server, self.port))
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
@@ -147,14 +147,16 @@ class Parts(dict[str, Part]):
         self.content = content
         self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
         self.locustfile: str = content.get(LOCUSTFILE, "")
-        for kind in (name for name in content if name not in NOT_SERVERS):
+        for kind in (name for name in content if name not in NON_SERVER_KEYS):
             entry = content[kind]
             fields = _fields_of_part(entry)
             defaults = {"port": components.KNOWN[kind].port, "service": entry.get(MANAGED_ENDPOINT, "")}
             if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
                 del fields["port"]
             self[kind] = Part(kind, **(defaults | fields), written=entry)
-        for kind, entry in server_keys.entries(content).items():  # further servers, whose product we do not know
+        for kind, entry in server_keys.other_server_entries(
+            content
+        ).items():  # further servers, whose product we do not know
             self[kind] = Part(kind, **_fields_of_part(entry), written=entry)
         redaction.learn_values(content)
         redaction.keep_names(name for part in self.values() for name in part.names)
@@ -179,7 +181,7 @@ def _fields_of_part(entry: dict[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in entry.items() if key in Part.__dataclass_fields__}
 
 
-def own_ports(entry: dict[str, Any]) -> dict[str, int]:
+def ports_by_server(entry: dict[str, Any]) -> dict[str, int]:
     """Return the servers that have a port of their own."""
     return entry["port"] if isinstance(entry.get("port"), dict) else {}
 
@@ -190,12 +192,12 @@ def with_shared_accounts(services: Services) -> Services:
     return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
 
 
-def environment(services: Services) -> dict[str, str]:
+def client_environment(services: Services) -> dict[str, str]:
     """Return the variables that every process of a run needs for the clients of these services."""
     needed = [components.KNOWN[kind].entry.environment(services[kind]) for kind in services if kind in components.KNOWN]
     return {name: value for variables in needed for name, value in variables.items()}
 
 
-def seconds(bound: str) -> int:
+def parse_seconds(bound: str) -> int:
     """Convert `30s` to 30."""
     return int(bound.removesuffix("s"))

@@ -1,8 +1,8 @@
 """Builds the JSON Schema that checks a platform file, the YAML in which the user describes their servers.
 
-The file has one entry for each kind of server, and a few other keys (`BESIDES_SERVERS`). The keys of an entry depend on
-its product and on the place where its servers run, so `schema` is built for the file at hand. It sees values that are
-already normalised, such as `120s` for `2m`. Each `description` completes the error message "it takes ...".
+The file has one entry for each kind of server, and a few other keys (`NON_SERVER_SCHEMAS`). The keys of an entry depend
+on its product and on the place where its servers run, so `schema` is built for the file at hand. It sees values that
+are already normalised, such as `120s` for `2m`. Each `description` completes the error message "it takes ...".
 """
 
 from __future__ import annotations
@@ -17,23 +17,23 @@ from chaosblink.platforms.file.method_settings import EXPERIMENTS, SETTINGS_SCHE
 from chaosblink.platforms.file.place_keys import (
     AFTER_START_INPUT,
     CLUSTER,
-    COMMAND,
+    COMMAND_SCHEMA,
     CONTAINERS,
+    KUBERNETES_NAME,
     MACHINES,
-    NAME,
     PLACES,
-    SOURCE,
+    SECRET_SOURCE_SCHEMA,
     UNLISTED,
     files_in_pod,
-    mapping,
+    mapping_schema,
     place_of,
-    text,
+    text_schema,
 )
 from chaosblink.system.schemas import Schema
 
 BOUNDS = ("back_within", "redundant_within")
 """The keys that limit the outage, and the time until the servers are redundant again."""
-LOSS = "may_lose"
+MAY_LOSE = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
 RULES_OFF = "rules_off"
 """The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
@@ -43,28 +43,28 @@ LOCUSTFILE = "locustfile"
 """The key for the user's own load test."""
 RATES = "rates"
 """The key for the rates of our clients."""
-NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
+NON_SERVER_KEYS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
 """The file's keys that are not a kind of server."""
 
 ACCOUNT = "account"
 """Outside a cluster, the key that says where each secret value comes from."""
-KEYS: dict[str, Schema] = {
+KEY_SCHEMAS: dict[str, Schema] = {
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
-    **dict.fromkeys((*BOUNDS, LOSS), text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
-    "hand_over": COMMAND,
-    LIBRARIES_SETTING: text(r"[\w.,+/@ -]+", "a list of client libraries, or []"),
+    **dict.fromkeys((*BOUNDS, MAY_LOSE), text_schema(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
+    "hand_over": COMMAND_SCHEMA,
+    LIBRARIES_SETTING: text_schema(r"[\w.,+/@ -]+", "a list of client libraries, or []"),
     UNLISTED: {"type": "integer", "minimum": 0, "maximum": 99, "description": "a number of servers"},
-    **dict.fromkeys((*SERVICE_GUARANTEES, server_keys.CLIENT), text("yes|no", "true or false")),
-    "url": text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
+    **dict.fromkeys((*SERVICE_GUARANTEES, server_keys.CLIENT), text_schema("yes|no", "true or false")),
+    "url": text_schema(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
-    "method": text("[A-Z]+", "an HTTP method, as in POST"),
-    **dict.fromkeys(("contains", "body"), text(r"[^\x00]+", "a text")),
-    "limit": text(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
+    "method": text_schema("[A-Z]+", "an HTTP method, as in POST"),
+    **dict.fromkeys(("contains", "body"), text_schema(r"[^\x00]+", "a text")),
+    "limit": text_schema(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
 }
 """The schemas of the keys that several entries or paths share."""
-PATH = path_keys.schema(KEYS)
+PATH_SCHEMA = path_keys.schema(KEY_SCHEMAS)
 """The schema of one entry of `paths`."""
-PATH_KEYS: dict[str, Schema] = PATH["properties"]
+PATH_KEYS: dict[str, Schema] = PATH_SCHEMA["properties"]
 
 
 def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema:
@@ -79,7 +79,7 @@ def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema
     # `host`, because then that is the name in the servers' certificates.
     if only_read and place != CLUSTER and "host" not in product.settings:
         required = [key for key in required if key != "service"]
-    return mapping(properties, required=required)
+    return mapping_schema(properties, required=required)
 
 
 def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
@@ -87,7 +87,7 @@ def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
     is_allowed = {  # any other key is always allowed
         "service": product.has_service or product.may_have_service,
         "secret": not product.account_of,  # a proxy uses the account of the server behind it
-        LOSS: product.takes_may_lose,
+        MAY_LOSE: product.takes_may_lose,
         server_keys.CLIENT: bool(product.account_of),
         **dict.fromkeys(("hand_over", *SERVICE_GUARANTEES), product.has_data),
     }
@@ -97,19 +97,21 @@ def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
     properties = {}
     for key, setting in product.settings.items():
         if setting.in_cluster or place != CLUSTER:
-            properties[key] = text(setting.pattern, setting.description)
+            properties[key] = text_schema(setting.pattern, setting.description)
     usual = {
-        key: KEYS[key]
-        for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *SERVICE_GUARANTEES)
+        key: KEY_SCHEMAS[key]
+        for key in ("port", *BOUNDS, MAY_LOSE, "hand_over", UNLISTED, server_keys.CLIENT, *SERVICE_GUARANTEES)
     }
     for key, key_schema in (usual | PLACES[place].keys).items():
         if is_allowed.get(key, True):
             properties[key] = key_schema
     if product.has_data:
-        properties[LIBRARIES_SETTING] = KEYS[LIBRARIES_SETTING]
+        properties[LIBRARIES_SETTING] = KEY_SCHEMAS[LIBRARIES_SETTING]
     if place in (CONTAINERS, MACHINES):
-        per_server = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
-        properties["port"] = KEYS["port"] | per_server | {"description": "a port's number, or one for each server"}
+        per_server = {"type": ["integer", "object"], "additionalProperties": KEY_SCHEMAS["port"]}
+        properties["port"] = (
+            KEY_SCHEMAS["port"] | per_server | {"description": "a port's number, or one for each server"}
+        )
     return properties | _account_property(product, place)
 
 
@@ -117,11 +119,17 @@ def _account_property(product: type[Entry], place: str) -> dict[str, Schema]:
     """Return the one key that says where the account's secrets are: `keys` in a cluster, and `account` elsewhere."""
     secrets = (*product.account, *product.optional_account)
     if place != CLUSTER:
-        return {ACCOUNT: mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")}
+        return {
+            ACCOUNT: mapping_schema(
+                dict.fromkeys(secrets, SECRET_SOURCE_SCHEMA), "a mapping, as in {password: env:PGPASSWORD}"
+            )
+        }
     if not product.account_of:
         secrets += (AFTER_START_INPUT,)
-    source = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")
-    return {"keys": mapping(dict.fromkeys(secrets, source), "a mapping, as in {password: redis-password}")}
+    source = text_schema(
+        rf"({KUBERNETES_NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD"
+    )
+    return {"keys": mapping_schema(dict.fromkeys(secrets, source), "a mapping, as in {password: redis-password}")}
 
 
 _PER_SECOND: Schema = {
@@ -143,14 +151,19 @@ RATE_KEYS: dict[str, Schema] = {
     "pace": {"enum": [1, 2, 4, "1", "2", "4"], "description": "1 (the usual intervals), 2 or 4 (times as long)"},
 }
 RATE_KEYS["workers"] = RATE_KEYS["users"]
-BESIDES_SERVERS: dict[str, Schema] = {
-    PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
-    LOCUSTFILE: text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
-    RATES: mapping(RATE_KEYS, "a mapping, as in {logins: 0.5}"),
+NON_SERVER_SCHEMAS: dict[str, Schema] = {
+    PATHS: {
+        "type": "object",
+        "maxProperties": 10,
+        "additionalProperties": PATH_SCHEMA,
+        "description": "up to 10 paths",
+    },
+    LOCUSTFILE: text_schema(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
+    RATES: mapping_schema(RATE_KEYS, "a mapping, as in {logins: 0.5}"),
     EXPERIMENTS: SETTINGS_SCHEMA,
     RULES_OFF: {
         "type": "object",
-        "additionalProperties": text(r"\S+\s+\S[^\x00]*", "a reason in a few words, which the report shows"),
+        "additionalProperties": text_schema(r"\S+\s+\S[^\x00]*", "a reason in a few words, which the report shows"),
         "description": "a reason for each rule, as in {redis-persistence: It is only a cache}",
     },
 }
@@ -165,4 +178,4 @@ def schema(content: dict[str, Any], only_read: bool = False) -> Schema:
         name: _entry_schema(name, content[name], only_read) if name in content else {}
         for name in components.describable()
     }
-    return {"additionalProperties": False, "properties": entries | BESIDES_SERVERS | server_keys.schemas(content)}
+    return {"additionalProperties": False, "properties": entries | NON_SERVER_SCHEMAS | server_keys.schemas(content)}

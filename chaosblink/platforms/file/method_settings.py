@@ -2,7 +2,7 @@
 
 A platform file is the YAML in which the user describes their servers, with one entry for each component (a kind of
 server). That entry sets the limits for all experiments on the component. The key `experiments` overrides them, and adds
-further settings, for the experiments whose names match a pattern. `Description.settings` merges both.
+further settings, for the experiments whose names match a pattern. `FileSettings.settings` merges both.
 
 A method is the template, in Chaos Toolkit's format, from which an experiment is made.
 """
@@ -17,7 +17,7 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY
-from chaosblink.platforms.file.place_keys import mapping
+from chaosblink.platforms.file.place_keys import mapping_schema
 from chaosblink.system import scalars
 from chaosblink.system.schemas import Schema, did_you_mean
 from chaosblink.system.text_files import FileError
@@ -26,9 +26,9 @@ EXPERIMENTS = "experiments"
 """The key of a platform file whose entries hold settings for the experiments that match a name or pattern."""
 BOUNDS = ("back_within", "redundant_within", "may_lose")
 """The limits that a server's entry may set."""
-LONGEST_S = 999
+MAX_SETTING_S = 999
 """The most seconds that any of these times may be."""
-BOUNDS_HELD = 2
+HOLD_FACTOR = 2
 """If no failover comes, a fault on a leader is held for this many times `back_within` before we give up."""
 
 
@@ -64,8 +64,8 @@ class Settings:
 
 def _seconds(value: Any) -> int:
     seconds = scalars.whole_duration(value)
-    if not 0 < seconds <= LONGEST_S:
-        raise ValueError(f"1 to {LONGEST_S} seconds")
+    if not 0 < seconds <= MAX_SETTING_S:
+        raise ValueError(f"1 to {MAX_SETTING_S} seconds")
     return seconds
 
 
@@ -77,11 +77,11 @@ def _components(names: Any) -> tuple[str, ...]:
     return tuple(names)
 
 
-TIMES = (*BOUNDS, "hold_for", "ttl", "total_outage")
-SWITCHES = ("restarts_at_once", "redis_wait")
-READERS: dict[str, Callable[[Any], Any]] = {
-    **dict.fromkeys(TIMES, _seconds),
-    **dict.fromkeys(SWITCHES, scalars.switch),
+DURATION_KEYS = (*BOUNDS, "hold_for", "ttl", "total_outage")
+SWITCH_KEYS = ("restarts_at_once", "redis_wait")
+CONVERTERS: dict[str, Callable[[Any], Any]] = {
+    **dict.fromkeys(DURATION_KEYS, _seconds),
+    **dict.fromkeys(SWITCH_KEYS, scalars.switch),
     "victim": str,
     "redundant_with": _components,
     "cluster_probes": tuple,
@@ -89,34 +89,37 @@ READERS: dict[str, Callable[[Any], Any]] = {
 }
 """For each setting, the function that converts its value, or raises ValueError with what it takes."""
 TEXT: Schema = {"type": "string", "description": "a text"}
-PROBE = mapping(
+PROBE = mapping_schema(
     {"name": TEXT, "module": TEXT, "func": TEXT, "arguments": {"type": "object"}},
     "a Python probe with `name`, `module`, `func` and `arguments`",
     required=("name", "module", "func"),
 )
 VALUE: Schema = {"type": ["string", "number", "boolean"], "description": "a single value"}
-KEYS: dict[str, Schema] = {
-    **dict.fromkeys((*TIMES, *SWITCHES), VALUE),
+_KEY_SCHEMAS: dict[str, Schema] = {
+    **dict.fromkeys((*DURATION_KEYS, *SWITCH_KEYS), VALUE),
     "victim": TEXT,
     "redundant_with": {"type": "array", "items": TEXT, "description": "a list, as in [pooler]"},
     "cluster_probes": {"type": "array", "items": PROBE, "description": "a list of probes"},
     "configuration": {"type": "object", "additionalProperties": VALUE, "description": "a mapping"},
 }
-SETTINGS_SCHEMA: Schema = {"type": "object", "additionalProperties": mapping(KEYS, "settings, as in {hold_for: 20s}")}
+SETTINGS_SCHEMA: Schema = {
+    "type": "object",
+    "additionalProperties": mapping_schema(_KEY_SCHEMAS, "settings, as in {hold_for: 20s}"),
+}
 
 
-def settings_in(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
+def convert_settings(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
     """Return the settings among an entry's keys, converted; FileError names a bad one, with the prefix `place`."""
     chosen = {}
-    for key in (key for key in READERS if key in entry):
+    for key in (key for key in CONVERTERS if key in entry):
         try:
-            chosen[key] = READERS[key](entry[key])
+            chosen[key] = CONVERTERS[key](entry[key])
         except ValueError as wanted:
             raise FileError(f"{place}{key} takes {wanted}, not {entry[key]!r}") from None
     return chosen
 
 
-class Description:
+class FileSettings:
     """The content of a platform file, as far as it decides which experiments run and what limits they have."""
 
     def __init__(self, content: Mapping[str, Any]) -> None:
@@ -124,7 +127,7 @@ class Description:
         self.paths: Mapping[str, Mapping[str, Any]] = content.get("paths", {})
         self.has_locustfile = bool(content.get("locustfile"))
         self._by_component = {
-            name: settings_in({key: entry[key] for key in BOUNDS if key in entry}, f"{name}.")
+            name: convert_settings({key: entry[key] for key in BOUNDS if key in entry}, f"{name}.")
             for name, entry in content.items()
             if name in components.KNOWN and name != SERVERS
         }
@@ -135,7 +138,7 @@ class Description:
         }
         """The components for which the user has turned off the tests with common client libraries."""
         self._by_pattern = {
-            pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")
+            pattern: convert_settings(entry, f"{EXPERIMENTS}.{pattern}.")
             for pattern, entry in content.get(EXPERIMENTS, {}).items()
         }
 

@@ -31,35 +31,35 @@ UNLISTED = "unlisted"
 """The key for the number of members that an entry leaves out on purpose."""
 
 
-def text(pattern: str, description: str) -> Schema:
+def text_schema(pattern: str, description: str) -> Schema:
     """Return the schema of a text that matches a pattern as a whole. An error shows the `description`."""
     return {"type": "string", "pattern": rf"(?a)\A({pattern})\Z", "maxLength": 1000, "description": description}
 
 
-def mapping(properties: dict[str, Schema], description: str = "", required: Iterable[str] = ()) -> Schema:
+def mapping_schema(properties: dict[str, Schema], description: str = "", required: Iterable[str] = ()) -> Schema:
     """Return the schema of a mapping that has no other keys than these."""
     closed = {"type": "object", "additionalProperties": False, "required": [*required], "properties": properties}
     return closed | {"description": description}
 
 
-NAME = "[a-z0-9][a-z0-9.-]*"
+KUBERNETES_NAME = "[a-z0-9][a-z0-9.-]*"
 """The name of a Kubernetes object."""
-SERVER = r"\w[\w.-]*"
+SERVER_NAME = r"\w[\w.-]*"
 """A container, process or host. It never begins with a dash, so no program takes it for an option."""
-DESTINATION = rf"({SERVER}@)?{SERVER}"
-ADDRESS = rf"({SERVER}|\[[0-9a-fA-F:]+\]):\d{{1,5}}"
+SSH_DESTINATION = rf"({SERVER_NAME}@)?{SERVER_NAME}"
+ADDRESS = rf"({SERVER_NAME}|\[[0-9a-fA-F:]+\]):\d{{1,5}}"
 ADDRESSES = rf"{ADDRESS}(,{ADDRESS})*"
 """A list in the file is read as one text with commas."""
-COMMAND = text(r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "a command on one line")
-FILE = text(r"[^\x00-\x1f]+", "a file's path")
-SOURCE = text(
+COMMAND_SCHEMA = text_schema(r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "a command on one line")
+FILE_SCHEMA = text_schema(r"[^\x00-\x1f]+", "a file's path")
+SECRET_SOURCE_SCHEMA = text_schema(
     r"(env|container):[A-Za-z_]\w*|container:--\w[\w-]*|file:[^\x00-\x1f]+",
     "env:VARIABLE, file:PATH or container:VARIABLE",
 )
 """Says where a secret is. The file never holds the secret itself."""
 
 
-def _servers(name: str, hint: str) -> Schema:
+def _servers_schema(name: str, hint: str) -> Schema:
     """Return the schema of a list of servers, or of a mapping from each server to its address."""
     return {
         "type": ["array", "object"],
@@ -68,9 +68,9 @@ def _servers(name: str, hint: str) -> Schema:
         "uniqueItems": True,
         "minProperties": 1,
         "maxProperties": 50,
-        "items": text(name, hint),
-        "propertyNames": text(name, hint),
-        "additionalProperties": text(ADDRESS, "the address and port at which this machine reaches the server"),
+        "items": text_schema(name, hint),
+        "propertyNames": text_schema(name, hint),
+        "additionalProperties": text_schema(ADDRESS, "the address and port at which this machine reaches the server"),
         "description": hint,
     }
 
@@ -82,63 +82,72 @@ class Place(NamedTuple):
     keys: dict[str, Schema]
 
 
-_OUTSIDE: dict[str, Schema] = {
-    "service": text(ADDRESSES, "the host and port that applications use, as in 127.0.0.1:5432, or a list of them"),
-    AFTER_START: COMMAND,
-    LOG: text(r"/[^\x00-\x1f]+", "false, or an absolute path, as in /var/log/{name}.log")
+_HOST_KEYS: dict[str, Schema] = {
+    "service": text_schema(
+        ADDRESSES, "the host and port that applications use, as in 127.0.0.1:5432, or a list of them"
+    ),
+    AFTER_START: COMMAND_SCHEMA,
+    LOG: text_schema(r"/[^\x00-\x1f]+", "false, or an absolute path, as in /var/log/{name}.log")
     | {"type": ["string", "boolean"]},
     "sudo": {"type": "boolean", "description": "true or false"},
 }
 """The keys of every place that is no cluster and no endpoint."""
-_BY_SSH = _OUTSIDE | {"ssh_config": FILE}
-_PID_FILE = text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths")
-_BY_COMMANDS = {
-    "unit": text(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
+_SSH_KEYS = _HOST_KEYS | {"ssh_config": FILE_SCHEMA}
+_PID_FILE = text_schema(
+    r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths"
+)
+_PROCESS_KEYS = {
+    "unit": text_schema(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
     "pid_file": _PID_FILE | {"type": ["string", "array"], "items": _PID_FILE, "minItems": 1},
-    "start": COMMAND,
-    "stop": COMMAND,
+    "start": COMMAND_SCHEMA,
+    "stop": COMMAND_SCHEMA,
 }
 """The keys that say how to find, start and stop a server that is no container."""
 PLACES = {
     CONTAINERS: Place(
         required=(CONTAINERS,),
         keys={
-            CONTAINERS: _servers(SERVER, "the containers' names, as in [db-1, db-2]"),
-            "engine": text("docker|podman", "docker or podman"),
-            "ssh": text(DESTINATION, "the machine that runs the containers, as for ssh"),
-            "tools_image": text(r"\w[\w./:@-]*", "an image with sh and nft or iptables"),
+            CONTAINERS: _servers_schema(SERVER_NAME, "the containers' names, as in [db-1, db-2]"),
+            "engine": text_schema("docker|podman", "docker or podman"),
+            "ssh": text_schema(SSH_DESTINATION, "the machine that runs the containers, as for ssh"),
+            "tools_image": text_schema(r"\w[\w./:@-]*", "an image with sh and nft or iptables"),
         }
-        | _BY_SSH,
+        | _SSH_KEYS,
     ),
     MACHINES: Place(
         required=(MACHINES,),
-        keys={MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")} | _BY_COMMANDS | _BY_SSH,
+        keys={MACHINES: _servers_schema(SSH_DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")}
+        | _PROCESS_KEYS
+        | _SSH_KEYS,
     ),
     PROCESSES: Place(
         required=(PROCESSES,),
-        keys={PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
-        | _BY_COMMANDS
-        | _OUTSIDE,
+        keys={
+            PROCESSES: _servers_schema(SERVER_NAME, "names with addresses, as in {a: 127.0.0.1:5433}")
+            | {"type": "object"}
+        }
+        | _PROCESS_KEYS
+        | _HOST_KEYS,
     ),
     MANAGED_ENDPOINT: Place(
         required=(MANAGED_ENDPOINT,),
         keys={
-            MANAGED_ENDPOINT: text(
+            MANAGED_ENDPOINT: text_schema(
                 ADDRESSES, "the host and port that applications write to, as in db.example.com:5432"
             ),
-            FAILOVER: COMMAND,
-            FAILOVER_WITHIN: text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
+            FAILOVER: COMMAND_SCHEMA,
+            FAILOVER_WITHIN: text_schema(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
         },
     ),
     CLUSTER: Place(
         required=("namespace", "selector"),
         keys={
-            **dict.fromkeys(("namespace", "secret", "container"), text(NAME, "a name in lower case")),
-            "selector": text(
+            **dict.fromkeys(("namespace", "secret", "container"), text_schema(KUBERNETES_NAME, "a name in lower case")),
+            "selector": text_schema(
                 label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
             ),
-            "service": text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
-            AFTER_START: COMMAND,
+            "service": text_schema(rf"{KUBERNETES_NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+            AFTER_START: COMMAND_SCHEMA,
             LOG: {"type": "boolean", "description": "true or false"},
         },
     ),

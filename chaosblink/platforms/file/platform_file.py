@@ -17,52 +17,57 @@ from chaosblink import components
 from chaosblink.components.entry import TLS
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY, SERVICE_GUARANTEES
 from chaosblink.platforms.file import path_keys, server_keys, urls
-from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, misplaced_collections, unknown_kinds
-from chaosblink.platforms.file.file_parts import Part, Parts, environment, seconds, with_shared_accounts
+from chaosblink.platforms.file.file_mistakes import (
+    contradictions,
+    has_only_secret_sources,
+    misplaced_collections,
+    unknown_components,
+)
+from chaosblink.platforms.file.file_parts import Part, Parts, client_environment, parse_seconds, with_shared_accounts
 from chaosblink.platforms.file.file_schema import (
     ACCOUNT,
-    BESIDES_SERVERS,
     BOUNDS,
-    KEYS,
+    KEY_SCHEMAS,
     LOCUSTFILE,
-    LOSS,
-    NOT_SERVERS,
-    PATH,
+    MAY_LOSE,
+    NON_SERVER_KEYS,
+    NON_SERVER_SCHEMAS,
     PATH_KEYS,
+    PATH_SCHEMA,
     PATHS,
     RATE_KEYS,
     RATES,
     RULES_OFF,
     schema,
 )
-from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER_WITHIN, LOG, NAME, UNLISTED, place_of
+from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER_WITHIN, KUBERNETES_NAME, LOG, UNLISTED, place_of
 from chaosblink.system import redaction, scalars, schemas, yaml_files
 from chaosblink.system.text_files import FileError
 
 __all__ = [
     "ACCOUNT",
-    "BESIDES_SERVERS",
     "BOUNDS",
-    "KEYS",
-    "LARGEST",
+    "KEY_SCHEMAS",
+    "KUBERNETES_NAME",
     "LOCUSTFILE",
-    "LOSS",
-    "NAME",
-    "NOT_SERVERS",
-    "PATH",
+    "MAX_FILE_BYTES",
+    "MAY_LOSE",
+    "NON_SERVER_KEYS",
+    "NON_SERVER_SCHEMAS",
     "PATHS",
     "PATH_KEYS",
+    "PATH_SCHEMA",
     "RATES",
     "RATE_KEYS",
     "Part",
     "Parts",
-    "environment",
+    "client_environment",
+    "parse_seconds",
     "read",
     "schema",
-    "seconds",
     "with_shared_accounts",
 ]
-LARGEST = 2**16
+MAX_FILE_BYTES = 2**16
 """The most bytes of a file, because it travels to a run's pod in a Secret."""
 
 
@@ -71,13 +76,18 @@ def read(path: Path, only_read: bool = False) -> Parts:
 
     Servers that are `only_read` need no way to start them, and outside a cluster no `service`.
     """
-    if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
-        raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
+    if path.exists() and (not path.is_file() or path.stat().st_size > MAX_FILE_BYTES):
+        raise FileError(f"{path}: a platform file is a plain file of at most {MAX_FILE_BYTES // 1024} KiB")
     # Scalars keep the text that the user wrote, so that YAML does not turn a name such as `no` or `010` into a value.
     content = yaml_files.read_yaml(path, written=True)
     content = scalars.as_written(path_keys.with_json_bodies(content))
     redaction.learn_values(content)  # so that no message shows a secret that the file holds
-    may_be_no_mapping = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema checks these
+    may_be_no_mapping = (
+        LOCUSTFILE,
+        RULES_OFF,
+        server_keys.GROUPS,
+        server_keys.ACCEPTED_SINGLE_POINTS,
+    )  # the schema checks these
     entries = []
     if isinstance(content, dict):
         entries = [entry for name, entry in content.items() if name not in may_be_no_mapping]
@@ -85,20 +95,20 @@ def read(path: Path, only_read: bool = False) -> Parts:
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
     try:
         expanded, url_sources = _expand_urls(content, path)
-        return checked_parts(expanded, url_sources, path, only_read)
+        return check_content(expanded, url_sources, path, only_read)
     except FileError as error:
         mistake = str(error).removeprefix(f"{path}: ")
         raise FileError(f"{path}: {redaction.without_unusual(mistake, content)}") from None  # it may quote a secret
 
 
-def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
+def check_content(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
     """Normalise and check a file's content, and return its entries; FileError names the first mistake.
 
     `sources` says for each entry that had a URL where that URL is, so that its password can be read later.
     """
-    content = {str(name): with_types(entry) for name, entry in content.items()}
+    content = {str(name): normalise_entry(entry) for name, entry in content.items()}
     if (
-        wrong := next(unknown_kinds(content), "")
+        wrong := next(unknown_components(content), "")
         or next(misplaced_collections(content), "")
         or next(schemas.problems(content, schema(content, only_read)), "")
     ):
@@ -112,17 +122,19 @@ def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path |
 def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
     expanded, sources = dict(content), {}
-    for kind in (name for name in content if name not in NOT_SERVERS and name in components.describable()):
+    for kind in (name for name in content if name not in NON_SERVER_KEYS and name in components.describable()):
         entry = content[kind]
         for key in (each for each in ("service", MANAGED_ENDPOINT) if each in entry):
             try:
-                if _has_url(entry, key) and all_sources(entry.get(ACCOUNT, {})):  # a bad account is reported later
+                if _has_url(entry, key) and has_only_secret_sources(
+                    entry.get(ACCOUNT, {})
+                ):  # a bad account is reported later
                     expanded[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
         # Without a URL, the product may take the same settings from the user's environment, as libpq does.
-        if kind not in sources and all_sources(entry.get(ACCOUNT)):
+        if kind not in sources and has_only_secret_sources(entry.get(ACCOUNT)):
             declared = components.entry_of(kind)
             try:
                 expanded[kind] = urls.with_url_values(declared, entry, declared.from_caller(entry))
@@ -142,7 +154,7 @@ def _has_url(entry: dict[str, Any], key: str) -> bool:
     return True
 
 
-def with_types(entry: Any) -> Any:
+def normalise_entry(entry: Any) -> Any:
     """Return an entry with each value normalised, also in its nested mappings."""
     if not isinstance(entry, dict):
         return entry
@@ -150,18 +162,18 @@ def with_types(entry: Any) -> Any:
     for key, value in entry.items():
         # The keys in `port` and `headers` are the user's own names, and must not be taken for ours.
         is_nested_entry = isinstance(value, dict) and key not in ("port", path_keys.HEADERS)
-        normalised[str(key)] = with_types(value) if is_nested_entry else _normalised(key, value)
+        normalised[str(key)] = normalise_entry(value) if is_nested_entry else _normalise_value(key, value)
     return normalised
 
 
-def _normalised(key: str, value: Any) -> Any:
+def _normalise_value(key: str, value: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
-        if key in (*BOUNDS, LOSS, FAILOVER_WITHIN):
+        if key in (*BOUNDS, MAY_LOSE, FAILOVER_WITHIN):
             return f"{scalars.whole_duration(value)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(value))}ms"
-        if key in (*SERVICE_GUARANTEES, TLS, path_keys.FINDS_OLD, server_keys.CLIENT):
+        if key in (*SERVICE_GUARANTEES, TLS, path_keys.FINDS_OLD_WRITES, server_keys.CLIENT):
             return "yes" if scalars.switch(value) else "no"
         if key in ("sudo", LOG):
             return scalars.switch(value)
@@ -172,7 +184,7 @@ def _normalised(key: str, value: Any) -> Any:
             names = value if isinstance(value, str) else (",".join(map(str, value)) or NO_LIBRARY)
             return names.lower().replace(" ", "")
         if key == "port" and isinstance(value, dict):
-            return {str(server): _normalised(key, each) for server, each in value.items()}
+            return {str(server): _normalise_value(key, each) for server, each in value.items()}
         if key in (UNLISTED, "port", "status", "missing"):
             return scalars.whole(value)
     return value

@@ -1,7 +1,7 @@
 """Lets our clients follow a secret or a certificate that the user replaces during a run.
 
 Clients read a private *copy* of each secret, and `copy` is always its path. When a server refuses a login, the client
-calls `renewed`, which reads the user's original file again. Three files may lie beside a copy:
+calls `reload_secret`, which reads the user's original file again. Three files may lie beside a copy:
 
 - `.source` says where the original is.
 - `.former` keeps earlier values, which must be redacted from the run's records too.
@@ -41,7 +41,7 @@ def note_source(copy: str, source: str, directory: str, url_of: str = "") -> Non
         write_private(Path(f"{copy}.source"), json.dumps([source, directory, url_of]).encode())
 
 
-def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
+def reload_secret(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
     """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none.
 
     `cleaned` turns the original's text into the secret, for example by stripping it.
@@ -72,12 +72,12 @@ def current_user(copy: str) -> str:
         return ""
 
 
-def renewed_user(copy: str, refused: str) -> str:
-    """Return the user to try in place of a refused one, as `renewed` does."""
-    return renewed(copy + _USER, refused) if current_user(copy) else ""
+def reload_user(copy: str, refused: str) -> str:
+    """Return the user to try in place of a refused one, as `reload_secret` does."""
+    return reload_secret(copy + _USER, refused) if current_user(copy) else ""
 
 
-def is_followed(copy: str) -> bool:
+def has_source_file(copy: str) -> bool:
     """Return whether a private copy is renewed from its source."""
     return Path(f"{copy}.source").exists()
 
@@ -88,7 +88,7 @@ def renew_certificates(service: Service) -> None:
     An original that is half written is ignored until a later call.
     """
     current = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
-    followed = [copy for copy, text in current.items() if _CERTIFICATE_OR_KEY.search(text) and is_followed(copy)]
+    followed = [copy for copy, text in current.items() if _CERTIFICATE_OR_KEY.search(text) and has_source_file(copy)]
     originals = {copy: _read_original(copy) for copy in followed}
 
     latest_ca = originals.pop(service.ca_file, "")
@@ -99,7 +99,7 @@ def renew_certificates(service: Service) -> None:
             _replace_copy(service.ca_file, f"{current[service.ca_file]}\n{latest_ca}")
 
     new_by_old_text = {current[copy]: text for copy, text in originals.items() if text != current[copy]}
-    if not new_by_old_text or not _fit_together(originals.values()):
+    if not new_by_old_text or not _keys_match_certificates(originals.values()):
         return
     # Replace the texts inside every copy, because a product may also keep a certificate and its key in one file.
     for copy in current.keys() - {service.ca_file}:
@@ -110,7 +110,7 @@ def renew_certificates(service: Service) -> None:
             _replace_copy(copy, updated)
 
 
-def _fit_together(files: Iterable[str]) -> bool:
+def _keys_match_certificates(files: Iterable[str]) -> bool:
     """Return whether these PEM files are complete, and each key has its certificate."""
     from cryptography import x509  # slow to import, and every client imports this module
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -138,7 +138,7 @@ def _replace_copy(copy: str, latest: str) -> None:
         draft.replace(copy)
 
 
-def other_values(copy: str) -> list[str]:
+def former_and_latest_values(copy: str) -> list[str]:
     """Return a secret's former values, and the one that its source has now."""
     former_file = Path(f"{copy}.former")
     latest = _read_original(copy)
@@ -153,11 +153,11 @@ def _read_original(copy: str) -> str:
     try:
         source, directory, url_of = json.loads(Path(f"{copy}.source").read_text(encoding="utf-8"))
         if not url_of:
-            return urls.value_of(source, directory)
+            return urls.read_source(source, directory)
         if copy.endswith(_USER):
             return urls.read_url(components.KNOWN[url_of].entry, source, directory).username
         entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
-        return urls.password(components.KNOWN[url_of].entry, entry)["password"]
+        return urls.password_values(components.KNOWN[url_of].entry, entry)["password"]
     except (OSError, ValueError, PlatformError):  # it has no file, or that is being written
         return ""
 

@@ -21,40 +21,46 @@ from chaosblink.components.other_servers import PREFIX, SERVERS
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms.file.place_keys import (
     CLUSTER,
-    COMMAND,
+    COMMAND_SCHEMA,
     CONTAINERS,
-    DESTINATION,
     MACHINES,
     PLACES,
     PROCESSES,
-    mapping,
+    SSH_DESTINATION,
+    mapping_schema,
     place_of,
-    text,
+    text_schema,
 )
 from chaosblink.system.schemas import Schema
 
 GROUPS = "groups"
-ACCEPTED = "accepted_single_points"
+ACCEPTED_SINGLE_POINTS = "accepted_single_points"
 READY = "ready"
 """The key of an entry for the command that tells when a server is ready."""
 CLIENT = "client"
 """The key that says whether an entry's servers stay on the clients' side of a partition."""
-KEYS = (SERVERS, GROUPS, ACCEPTED)
-EACH = "each-server"
-ONE = "server"
+KEYS = (SERVERS, GROUPS, ACCEPTED_SINGLE_POINTS)
+EACH_SERVER_PREFIX = "each-server"
+ONE_SERVER_PREFIX = "server"
 """How the names of experiments begin that take away each server in turn, or one server by its name."""
-OWN_NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
-FOR_CLIENTS = ("service", "secret")
+_VALID_NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
+_CLIENT_ONLY_KEYS = ("service", "secret")
 """The keys that such an entry does not take, because no client of ours connects to it."""
 
 
-def entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+def other_server_entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     """Return the entries under `servers`, each by the name of the component that it becomes."""
     return {f"{PREFIX}{name}": entry for name, entry in content.get(SERVERS, {}).items()}
 
 
 def _list_of_names(hint: str) -> Schema:
-    return {"type": "array", "minItems": 1, "maxItems": 100, "items": text(DESTINATION, "a name"), "description": hint}
+    return {
+        "type": "array",
+        "minItems": 1,
+        "maxItems": 100,
+        "items": text_schema(SSH_DESTINATION, "a name"),
+        "description": hint,
+    }
 
 
 def _entry_schema(written: Any) -> Schema:
@@ -62,13 +68,13 @@ def _entry_schema(written: Any) -> Schema:
     place = place_of(written) if isinstance(written, dict) else CLUSTER
     if place == MANAGED_ENDPOINT:  # not allowed here; the cluster's schema reports the key as unknown
         place = CLUSTER
-    keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in FOR_CLIENTS}
-    keys[CLIENT] = text("yes|no", "true or false")
+    keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in _CLIENT_ONLY_KEYS}
+    keys[CLIENT] = text_schema("yes|no", "true or false")
     if place != CLUSTER:
         hint = f"a list of names, as in {place}: [etcd1, etcd2]"
-        keys |= {place: keys[place] | {"type": "array", "description": hint}, READY: COMMAND}
+        keys |= {place: keys[place] | {"type": "array", "description": hint}, READY: COMMAND_SCHEMA}
     places = f"{CONTAINERS}, {MACHINES}, {PROCESSES}, or a namespace and a selector"
-    return mapping(keys, f"a mapping with {places}", required=PLACES[place].required)
+    return mapping_schema(keys, f"a mapping with {places}", required=PLACES[place].required)
 
 
 def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
@@ -76,20 +82,20 @@ def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
     written = content[SERVERS] if isinstance(content.get(SERVERS), dict) else {}
     members = _list_of_names("a list of entries, servers, machines or nodes, as in [db1, etcd1]")
     return {
-        SERVERS: mapping({name: _entry_schema(entry) for name, entry in written.items()}),
+        SERVERS: mapping_schema({name: _entry_schema(entry) for name, entry in written.items()}),
         GROUPS: {"type": "object", "additionalProperties": members, "description": "a mapping, as in {zone-a: [db1]}"},
-        ACCEPTED: _list_of_names("a list of entries, servers or groups, as in [haproxy]"),
+        ACCEPTED_SINGLE_POINTS: _list_of_names("a list of entries, servers or groups, as in [haproxy]"),
     }
 
 
-def is_taken(name: str, kinds: Iterable[str]) -> bool:
+def is_experiment_prefix(name: str, kinds: Iterable[str]) -> bool:
     """Return whether a name is already the beginning of an experiment for these kinds of server."""
-    taken = {EACH, ONE}
+    taken = {EACH_SERVER_PREFIX, ONE_SERVER_PREFIX}
     for kind in (components.KNOWN[each] for each in kinds):
         # `working` are the roles of its healthy servers, and `leading` is that of its leader.
         roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]
         taken |= {kind.name, *(f"{kind.name}-{role}" for role in roles)}
-    return name in taken or name.startswith(f"{ONE}-")
+    return name in taken or name.startswith(f"{ONE_SERVER_PREFIX}-")
 
 
 def contradictions(content: Mapping[str, Any]) -> Iterator[str]:
@@ -97,11 +103,11 @@ def contradictions(content: Mapping[str, Any]) -> Iterator[str]:
     kinds = [name for name in content if name in components.KNOWN and name != SERVERS]
     for key in (SERVERS, GROUPS):
         for name in content.get(key, {}):
-            if not OWN_NAME.fullmatch(name):
+            if not _VALID_NAME.fullmatch(name):
                 yield f"{key}: {name!r} must be up to 40 lower-case letters, digits and dashes, with a letter first"
-            elif is_taken(name, kinds) or (key == GROUPS and name in content.get(SERVERS, {})):
+            elif is_experiment_prefix(name, kinds) or (key == GROUPS and name in content.get(SERVERS, {})):
                 yield f"{key}.{name}: other experiments begin with this name; choose another"
-    for kind, entry in entries(content).items():
+    for kind, entry in other_server_entries(content).items():
         try:
             shlex.split(entry.get(READY, ""))
         except ValueError:

@@ -2,7 +2,7 @@
 
 A platform file is the YAML in which the user describes their servers, and an entry is its mapping for one product.
 `expand_url` replaces the URL with the plain keys that the user could have written. The password is left where it is,
-and `password` fetches it when a client needs it. No message quotes a URL, because it may hold that password.
+and `password_values` fetches it when a client needs it. No message quotes a URL, because it may hold that password.
 
 Everywhere, `kind` is the product's `Entry` class. Its `schemes` map each URL scheme to the default port, and its
 `from_url` turns a URL into settings and the paths of certificate files.
@@ -23,21 +23,23 @@ from chaosblink.system.redaction import LEFT_OUT, is_ordinary
 
 FROM_URL = "from_url"
 """The key under which an entry that was read names its URL's source. The password is read from there when needed."""
-SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
+_URL_SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
 """Says where a URL is: `env:VARIABLE` or `file:PATH`. A host may be called `env` too, but then a port follows."""
 URL = re.compile(
     r"(?:jdbc:)?(?P<scheme>\w+)(?:\+(?P<driver>\w+))?://(?:(?P<account>[^/?]*)@)?"
     r"(?P<hosts>[^/?@]*)(?:/(?P<path>[^?@]*))?(?:\?(?P<query>.*))?"
 )
 """A URL, also with a driver's name as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
-LINE = re.compile(r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$""")
+_URL_LINE = re.compile(
+    r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$"""
+)
 """A URL alone, or as a variable's value in a `.env` file. python-dotenv would cut a URL alone at its first = or #."""
 _USUAL_NAME = re.compile(r"[A-Z_][A-Z0-9_]*|[/.~].*|.*\.[a-z]{2,4}")
 """A variable's name or a path. Other text may be the secret itself, if a shell has expanded `env:$PASSWORD`."""
 MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and % in a user or password"
 
 
-def value_of(source: str, directory: str | Path) -> str:
+def read_source(source: str, directory: str | Path) -> str:
     """Return the text at `env:VARIABLE` or `file:PATH`; ValueError with the next step."""
     kind, _, name = source.partition(":")
     shown = name if _USUAL_NAME.fullmatch(name) or is_ordinary(name) else LEFT_OUT
@@ -53,7 +55,7 @@ def value_of(source: str, directory: str | Path) -> str:
 
 def is_url(written: Any) -> bool:
     """Return whether a key's value is a URL, or says where one is."""
-    return isinstance(written, str) and bool("://" in written or SOURCE.fullmatch(written))
+    return isinstance(written, str) and bool("://" in written or _URL_SOURCE.fullmatch(written))
 
 
 def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
@@ -66,7 +68,7 @@ def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Pa
     url = read_url(kind, written, directory)
     from_url = kind.from_url(url)
     has_password = bool(from_url.pop("password", ""))
-    is_in_platform_file = not SOURCE.fullmatch(written)
+    is_in_platform_file = not _URL_SOURCE.fullmatch(written)
     if has_password and is_in_platform_file:
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
     hosts = ",".join(authority(host, port) for host, port in url.hosts)
@@ -85,7 +87,7 @@ def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: Values) 
     return settings | entry | account
 
 
-def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
+def password_values(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
     """Return the password of an entry's URL as a value of its account; nothing if the entry has no URL."""
     if FROM_URL not in entry:
         return {}
@@ -100,7 +102,7 @@ def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
     """Parse a URL, or the one of this product in a variable or a file; ValueError tells the user what to do."""
     if not kind.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
-    text = value_of(written, directory) if SOURCE.fullmatch(written) else written
+    text = read_source(written, directory) if _URL_SOURCE.fullmatch(written) else written
     if not (parts := URL.fullmatch(_only_url(kind, text))):
         raise ValueError(MALFORMED)
     if (parts["driver"] or "").lower() in ("ssl", "tls"):
@@ -122,7 +124,7 @@ def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
 def _only_url(kind: type[Entry], text: str) -> str:
     """Return the one URL of this product in a text, which may be a whole `.env` file; ValueError unless it has one."""
     fitting = []
-    for url in {line[2] for line in LINE.finditer(text)}:
+    for url in {line[2] for line in _URL_LINE.finditer(text)}:
         scheme = re.split("[:+]", url.removeprefix("jdbc:"))[0]
         if scheme.lower() in kind.schemes:
             fitting.append(url)

@@ -4,7 +4,7 @@ A platform file is the YAML file in which users describe their servers, with one
 names the source of each secret: `env:VARIABLE`, `file:PATH`, or `container:VARIABLE`. The secrets are copied to private
 files, and `rotation` notes their sources, so that a changed secret is read again.
 
-A `Part` is one entry. `part.written` is what the user wrote, and `part.entry` is what the product declares about its
+A `Part` is one entry. `part.written` is what the user wrote, and `part.product` is what the product declares about its
 account. A `Service` has the address, settings and secret files with which our clients connect.
 """
 
@@ -22,23 +22,25 @@ from chaosblink.platforms.file import rotation, urls
 from chaosblink.platforms.file.platform_file import ACCOUNT, Part
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.engine import Container
-from chaosblink.platforms.hosts.server import HostedServer, resolved, split_address
-from chaosblink.platforms.hosts.shell import Failed
+from chaosblink.platforms.hosts.server import HostedServer, resolve_host, split_address
+from chaosblink.platforms.hosts.shell import CommandFailed
 
 
 def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     """Return how clients reach an entry's servers, and write its secrets to files in a private folder."""
     sources = part.written.get(ACCOUNT, {})
-    secrets = {name: _read_secret(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
-    url_password = urls.password(part.entry, server.entry)
-    values = part.entry.values(part.written, url_password, secrets)
+    secrets = {
+        name: _read_secret(f"{part.component}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()
+    }
+    url_password = urls.password_values(part.product, server.entry)
+    values = part.product.values(part.written, url_password, secrets)
     values |= {key: authority(*_resolved_address(written)) for key, written in part.endpoints.items()}
 
-    needed = part.entry.needed(values) if sources or part.entry.needs_account else ()
+    needed = part.product.needed(values) if sources or part.product.needs_account else ()
     for name in needed:
         if name not in values:
-            key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
-            raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
+            key = name if name in part.product.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
+            raise PlatformError(f"{part.component}: its clients need a {name}; add `{key}` to the entry")
     service = _with_address(part, values, private)
     _note_sources(part, server, service)
     return service
@@ -53,33 +55,35 @@ def _note_sources(part: Part, server: HostedServer, service: Service) -> None:
         if name in sources:
             rotation.note_source(copy, sources[name], directory)
         elif name == "password":
-            rotation.note_source(copy, url_source, directory, url_of=part.kind)
+            rotation.note_source(copy, url_source, directory, url_of=part.component)
 
     password_copy = service.files.get("password", "")
-    if password_copy and rotation.is_followed(password_copy):  # the user name may change with the password
+    if password_copy and rotation.has_source_file(password_copy):  # the user name may change with the password
         user = service.value("username")
         if "username" in sources:
             rotation.note_user(password_copy, user, sources["username"], directory)
         else:
-            rotation.note_user(password_copy, user, url_source, directory, url_of=part.kind)
+            rotation.note_user(password_copy, user, url_source, directory, url_of=part.component)
 
 
 def _with_address(part: Part, values: dict[str, str], private: Path) -> Service:
     """Return the service with the address at which clients reach it."""
     if not part.service:
         return part.for_clients(values, entrance=("", 0), host="", private=private)
-    by_address = [(resolved(host), port) for host, port in part.entrances]
+    by_address = [(resolve_host(host), port) for host, port in part.entrances]
     # A server with data may fail over by moving its DNS name, so its clients keep the name.
-    entrances = part.entrances if part.entry.has_data else by_address
+    entrances = part.entrances if part.product.has_data else by_address
     first_host, _ = part.entrances[0]
     return part.for_clients(values, entrance=join_hosts(entrances), host=first_host, private=private)
 
 
-def of_any(key: str, source: str, servers: list[HostedServer]) -> str:
+def read_secret_of_any_server(key: str, source: str, servers: list[HostedServer]) -> str:
     """Return a secret that belongs to no entry; a container's variable comes from the first container that has it."""
     scheme, _, name = source.partition(":")
     if scheme == "container":
-        servers = [one for one in servers if isinstance(one, Container) and name in engine.variables(one.inspected())]
+        servers = [
+            one for one in servers if isinstance(one, Container) and name in engine.environment_of(one.inspect())
+        ]
     if not servers:
         raise PlatformError(f"{key}: no container of the file has a variable {name}; write env:VARIABLE or file:PATH")
     return _read_secret(key, source, servers[0])
@@ -87,7 +91,7 @@ def of_any(key: str, source: str, servers: list[HostedServer]) -> str:
 
 def _resolved_address(written: str) -> tuple[str, int]:
     host, port = split_address(written)
-    return resolved(host), port
+    return resolve_host(host), port
 
 
 def _read_secret(key: str, source: str, server: HostedServer) -> str:
@@ -95,7 +99,7 @@ def _read_secret(key: str, source: str, server: HostedServer) -> str:
     scheme, _, name = source.partition(":")
     if scheme in ("env", "file"):
         try:
-            return urls.value_of(source, server.entry["directory"])
+            return urls.read_source(source, server.entry["directory"])
         except ValueError as error:
             raise PlatformError(f"{key}: {error}") from None
     assert isinstance(server, Container)
@@ -108,24 +112,24 @@ def _read_from_container(key: str, name: str, container: Container) -> str:
     As in the usual images, a variable that ends in `_FILE` names a file with the value.
     """
     if name.startswith("--"):
-        if value := value_of_option(container.inspected(), name):
+        if value := value_of_option(container.inspect(), name):
             return value
         raise PlatformError(f"{key}: the command of {container.name} has no {name}; write env:VARIABLE or file:PATH")
-    variables = engine.variables(container.inspected())
+    variables = engine.environment_of(container.inspect())
     if name not in variables:
         raise PlatformError(f"{key}: {container.name} has no variable {name}; write env:VARIABLE or file:PATH")
     if not name.endswith("_FILE"):
         return variables[name]
     try:
         return container.content_of(variables[name])
-    except Failed:
+    except CommandFailed:
         raise PlatformError(f"{key}: the file in {name} cannot be read in {container.name}; write file:PATH") from None
 
 
-def value_of_option(container: engine.Inspected, option: str) -> str:
+def value_of_option(container: engine.Inspection, option: str) -> str:
     """Return the value of an option in a container's command, also within `sh -c`; empty if it has none."""
     words = [container["Path"], *(container.get("Args") or ())]
-    variables = engine.variables(container)
+    variables = engine.environment_of(container)
     for before, script in pairwise(list(words)):
         is_shell_script = re.fullmatch("-[a-z]*c", before)  # `-c`, or `-ec` and the like
         if is_shell_script:

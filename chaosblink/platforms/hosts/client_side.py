@@ -17,9 +17,9 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.hosts import engine, reach, rules
+from chaosblink.platforms.hosts import engine, reach, socket_table
 from chaosblink.platforms.hosts.reach import NetworkView
-from chaosblink.platforms.hosts.server import resolved
+from chaosblink.platforms.hosts.server import resolve_host
 from chaosblink.platforms.hosts.target import HostsTarget
 
 
@@ -70,30 +70,30 @@ def _view_of(target: HostsTarget, instance: Instance) -> NetworkView:
     return NetworkView(instance, server, network={})
 
 
-def _entrances(target: HostsTarget) -> Iterator[rules.End]:
+def _entrances(target: HostsTarget) -> Iterator[socket_table.SocketAddress]:
     """Yield where the run's clients connect: each entry's `service`, and the URLs of the user's application."""
     named = [entrance for part in target.parts.values() for entrance in part.entrances]
     for url in (urlsplit(path["url"]) for path in target.parts.paths.values()):
         named.append((url.hostname or "", url.port or (443 if url.scheme == "https" else 80)))
     for host, port in named:
         with suppress(PlatformError):
-            yield rules.End(resolved(host), port)
+            yield socket_table.SocketAddress(resolve_host(host), port)
 
 
-def _listens_at(view: NetworkView, entrances: set[rules.End]) -> bool:
+def _listens_at(view: NetworkView, entrances: set[socket_table.SocketAddress]) -> bool:
     """Return whether a server is what listens at one of these addresses."""
     server = view.server
     with suppress(PlatformError):
-        machine = {resolved(server.host.hostname()), *view.addresses}
+        machine = {resolve_host(server.host.hostname()), *view.addresses}
         is_on_this_machine = not server.host.destination
         if is_on_this_machine:
             machine |= {each.address for each in entrances if ipaddress.ip_address(each.address).is_loopback}
         ports = {each.port for each in entrances if each.address in machine}
         if isinstance(server, engine.Container):
-            bindings = (server.inspected()["NetworkSettings"].get("Ports") or {}).values()
+            bindings = (server.inspect()["NetworkSettings"].get("Ports") or {}).values()
             published = {int(each["HostPort"]) for binding in bindings for each in binding or ()}
             return bool(ports & published) or any(each.address in view.addresses for each in entrances)
         pids = {int(pid) for pid in server.shell.run("all_pids").split()}  # the server's own processes
-        sockets = rules.sockets(server.shell.run("ss -Htanp 2>/dev/null"))
+        sockets = socket_table.parse_ss(server.shell.run("ss -Htanp 2>/dev/null"))
         return any(each.listens and each.local.port in ports and each.pids & pids for each in sockets)
     return False

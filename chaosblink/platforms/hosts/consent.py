@@ -30,18 +30,18 @@ from chaosblink.recording import traits as recording_traits
 from chaosblink.system.redaction import redacted
 from chaosblink.system.state import write_private
 
-BY_PLACE = {
+PARTITION_SIDE_EFFECTS = {
     CONTAINERS: "To cut off a container, a helper may join its network with NET_ADMIN and borrow the host's nft.",
     MACHINES: "To cut off a machine, all its programs lose the network, except for this ssh login and network disks.",
 }
 """What a partition does besides cutting off the server, by the key under which an entry names its servers."""
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
-_REQUESTS = "allowed-requests.json"
+_REQUESTS_FILE = "allowed-requests.json"
 _LOGIN_OR_QUERY = re.compile(r"(?<=//).*@|[?#].*")
 """Matches `user:password@` and `?query` in a URL."""
 
 
-def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
+def require_for_faults(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
     """Raise PlatformError unless the user agrees now, or has agreed to the same servers, commands and faults before.
 
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
@@ -50,21 +50,21 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     file = target.state / "allowed.json"
     beyond_basic = {fault for fault in kinds if not recording_traits.of(fault).basic} - {FAILOVER}
     needed_faults = set() if target.parts.managed else beyond_basic
-    stored = _stored(file)
+    stored = _load_agreed_lines(file)
     has_agreed_before = {*server_lines, *_fault_lines(needed_faults)} <= stored
     if has_agreed_before:
-        to_requests(target.parts, target.state, yes)
+        require_for_requests(target.parts, target.state, yes)
         return
 
     shown_faults = _show_what_runs_do(target, server_lines, needed_faults, ttl_s)
-    requests = _requests(target.parts)
+    requests = _writing_requests(target.parts)
     _show_requests(requests)
     _ask_user(yes)
 
-    _store(target.state / _REQUESTS, requests)
+    _save_agreed_lines(target.state / _REQUESTS_FILE, requests)
     # Consent to other faults stays valid, unless the servers or commands have changed.
     still_valid = stored if set(server_lines) <= stored else set()
-    _store(file, {*still_valid, *server_lines, *_fault_lines(shown_faults)})
+    _save_agreed_lines(file, {*still_valid, *server_lines, *_fault_lines(shown_faults)})
 
 
 def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faults: set[str], ttl_s: float) -> set[str]:
@@ -73,7 +73,7 @@ def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faul
     places = {part.place for part in target.parts.values()}
     action = "test a failover of these services" if is_managed else "kill, freeze, stop and cut off these servers"
     click.echo(f"Runs with this file {action}, which can lose data:")
-    side_effects = [text for place, text in BY_PLACE.items() if place in places]
+    side_effects = [text for place, text in PARTITION_SIDE_EFFECTS.items() if place in places]
     click.echo("\n".join([*(f"  {line}" for line in server_lines), *side_effects]))
 
     # The usual faults are shown even if this run does not need them, so that later runs need not ask again.
@@ -91,20 +91,20 @@ def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faul
     return usual_faults | needed_faults
 
 
-def to_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
+def require_for_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
     """Raise PlatformError unless the user agrees to the requests that may write, or has agreed to them before."""
-    requests = [f"{line}, in cluster {cluster}" if cluster else line for line in _requests(parts)]
-    stored = _stored(state / _REQUESTS)
+    requests = [f"{line}, in cluster {cluster}" if cluster else line for line in _writing_requests(parts)]
+    stored = _load_agreed_lines(state / _REQUESTS_FILE)
     if set(requests) <= stored:
         return
     _show_requests(requests)
     _ask_user(yes)
     with suppress(OSError):  # a check in a cluster needs no state folder; without one, it asks again
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
-        _store(state / _REQUESTS, {*stored, *requests})
+        _save_agreed_lines(state / _REQUESTS_FILE, {*stored, *requests})
 
 
-def _requests(parts: Parts) -> list[str]:
+def _writing_requests(parts: Parts) -> list[str]:
     """Return a line for each path that may write, and for the locustfile. A URL's login and query may be secret."""
     lines = []
     for name, path in parts.paths.items():
@@ -126,14 +126,14 @@ def _ask_user(yes: bool) -> None:
         raise PlatformError("nothing was changed; --yes allows it")
 
 
-def _stored(file: Path) -> set[str]:
+def _load_agreed_lines(file: Path) -> set[str]:
     try:
         return set(json.loads(file.read_text(encoding="utf-8")))
     except OSError:
         return set()
 
 
-def _store(file: Path, lines: Collection[str]) -> None:
+def _save_agreed_lines(file: Path, lines: Collection[str]) -> None:
     write_private(file, json.dumps(sorted(lines)).encode())
 
 
@@ -144,7 +144,7 @@ def _explain_faults(faults: Collection[str]) -> None:
 
 def _servers_and_commands(target: HostsTarget) -> list[str]:
     """Return a line for each server, for each special risk, and for each of the user's commands that a run starts."""
-    lines = [f"{component}: {server.described()}" for component, server in target.servers.values()]
+    lines = [f"{component}: {server.describe()}" for component, server in target.servers.values()]
     if not target.parts.managed:
         lines += _hazards(target)
     purposes = {

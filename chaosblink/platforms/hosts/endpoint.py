@@ -8,7 +8,7 @@ from __future__ import annotations
 from chaosblink.components import Server
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, Lifetime, PlatformError, join_hosts, one_line, split_hosts
 from chaosblink.platforms.file.place_keys import FAILOVER
-from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
+from chaosblink.platforms.hosts.server import HostedServer, Location, resolve_host
 from chaosblink.system.redaction import redacted
 
 ONLY_FAILOVER = "a managed service allows only its failover, because its servers are out of reach"
@@ -24,14 +24,14 @@ class Endpoint(HostedServer):
         """Keep the host's name, because providers fail over by giving it another address."""
         addresses = split_hosts(self.entry[MANAGED_ENDPOINT])
         for host, _ in addresses:
-            resolved(host)  # raises if the name does not exist
+            resolve_host(host)  # raises if the name does not exist
         return Location(*join_hosts(addresses))
 
     def lifetime(self) -> Lifetime:
         """Report it as always running, because we cannot see a managed service's processes."""
         return Lifetime(pid=0, started=0.0)
 
-    def described(self) -> str:
+    def describe(self) -> str:
         command = redacted(self.entry.get(FAILOVER, ""))
         way = f"command: {command}" if command else "you start the failover by hand"
         return f"the service at {self.entry[MANAGED_ENDPOINT]}; {way}"
@@ -40,7 +40,7 @@ class Endpoint(HostedServer):
         return "" if fault == FAILOVER else ONLY_FAILOVER
 
 
-def only_leader(servers: Server, endpoint: Instance) -> str:
+def require_single_leader(servers: Server, endpoint: Instance) -> str:
     """Return the identity of the leader behind an endpoint, before a failover. `servers` is the product's client.
 
     PlatformError unless every connection reaches that same leader. Only then does another answer prove a failover.

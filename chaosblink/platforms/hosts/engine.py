@@ -18,16 +18,16 @@ from urllib.parse import urlsplit
 from chaosblink.instances import Lifetime, PlatformError
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.hosts import undo_needs
-from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
-from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned, script
+from chaosblink.platforms.hosts.server import HostedServer, Location, resolve_host
+from chaosblink.platforms.hosts.shell import CommandFailed, Host, Shell, load_script, shell_assignments
 from chaosblink.system.environment import CALLERS
 
 PROGRAMS = ("docker", "podman")
-Inspected = dict[str, Any]
+Inspection = dict[str, Any]
 """What `container inspect` tells about one container."""
-ADDRESSES = ("IPAddress", "GlobalIPv6Address")
+ADDRESS_KEYS = ("IPAddress", "GlobalIPv6Address")
 """The keys of a container's addresses in each of its networks."""
-CHOOSING = {"docker": ("DOCKER_HOST", "DOCKER_CONTEXT"), "podman": ("CONTAINER_HOST",)}
+ENGINE_VARIABLES = {"docker": ("DOCKER_HOST", "DOCKER_CONTEXT"), "podman": ("CONTAINER_HOST",)}
 """The variables with which a user points each program at another engine."""
 IS_PODMAN = 'command -v podman && grep -qsI "exec .*podman" "$(command -v docker)"'
 """The package podman-docker installs a script named `docker`."""
@@ -35,7 +35,7 @@ ROOTLESS = "{{.Host.Security.Rootless}}"
 """The template with which `podman info` tells whether it runs without root."""
 
 
-def find(entry: dict[str, Any]) -> dict[str, str]:
+def find_engine(entry: dict[str, Any]) -> dict[str, str]:
     """Return `engine`, `ssh` and perhaps `engine_socket` for an entry: the program that answers, and where.
 
     A fault is undone by a timer next to the engine. So a context that leads through ssh is followed to its machine.
@@ -56,7 +56,7 @@ def find(entry: dict[str, Any]) -> dict[str, str]:
                 if engine_host.destination == host.destination:
                     socket_prefix = _socket_variables(engine_host)
                     shell.run(f"{socket_prefix}{program} ps --quiet")
-            except Failed as error:
+            except CommandFailed as error:
                 errors.append(str(error))
                 continue
             keys = {"engine": program, "ssh": engine_host.destination}
@@ -89,12 +89,12 @@ def _host_of_engine(shell: Shell, program: str) -> Host:
     """Return the host on which a program's engine really runs; PlatformError if ssh does not lead there."""
     if shell.host.destination:
         return shell.host
-    if shell.host.sudo and any(map(CALLERS.get, CHOOSING[program])):
+    if shell.host.sudo and any(map(CALLERS.get, ENGINE_VARIABLES[program])):
         with Shell(Host()) as as_caller:  # sudo drops the variables with which the user has chosen the engine
             engine_host = _host_of_engine(as_caller, program)
-            socket = engine_host.engine_socket if engine_host.destination else _endpoint(as_caller, program)
+            socket = engine_host.engine_socket if engine_host.destination else _engine_url(as_caller, program)
         return replace(shell.host, destination=engine_host.destination, engine_socket=socket)
-    endpoint = _endpoint(shell, program)
+    endpoint = _engine_url(shell, program)
     url = urlsplit(endpoint)
     if url.hostname in (None, "localhost", "127.0.0.1", "::1"):
         return shell.host
@@ -105,7 +105,7 @@ def _host_of_engine(shell: Shell, program: str) -> Host:
     return replace(shell.host, destination=f"ssh://{url.netloc}", engine_socket=socket)
 
 
-def _endpoint(shell: Shell, program: str) -> str:
+def _engine_url(shell: Shell, program: str) -> str:
     """Return the URL of the engine that the user has chosen; empty for the default."""
     if program == "docker":
         return shell.run("docker context inspect --format '{{.Endpoints.docker.Host}}' 2>/dev/null || :")
@@ -114,23 +114,23 @@ def _endpoint(shell: Shell, program: str) -> str:
     return CALLERS.get("CONTAINER_HOST", "")
 
 
-def inspect(shell: Shell, program: str, names: list[str]) -> list[Inspected]:
+def inspect(shell: Shell, program: str, names: list[str]) -> list[Inspection]:
     """Return what the engine tells about these containers; PlatformError if one does not exist."""
     command = shlex.join([program, "container", "inspect", "--", *names])
     try:
         return list(json.loads(shell.run(f"{command} 2>/dev/null")))
-    except Failed:  # its output holds the variables of the other containers, which may be secret
+    except CommandFailed:  # its output holds the variables of the other containers, which may be secret
         why = shell.run(f"{command} 2>&1 >/dev/null || :").partition("\n")[0]
         raise PlatformError(f"{shell.host}: {why}; `{program} ps --all` shows the containers' names") from None
 
 
-def variables(container: Inspected) -> dict[str, str]:
+def environment_of(container: Inspection) -> dict[str, str]:
     """Return a container's environment."""
     assignments = [assignment.partition("=") for assignment in container["Config"].get("Env") or ()]
     return {name: value for name, _, value in assignments}
 
 
-def published(container: Inspected, port: int) -> tuple[str, int] | None:
+def published_address(container: Inspection, port: int) -> tuple[str, int] | None:
     """Return the address and port on its machine at which a container's port is published; no address means all."""
     bindings = (container["NetworkSettings"].get("Ports") or {}).get(f"{port}/tcp")
     if not bindings:
@@ -141,7 +141,7 @@ def published(container: Inspected, port: int) -> tuple[str, int] | None:
     return address, int(bindings[0]["HostPort"])
 
 
-def of_networks(container: Inspected, *keys: str) -> list[str]:
+def network_values(container: Inspection, *keys: str) -> list[str]:
     """Return the values of these keys, such as `IPAddress`, in all networks of a container."""
     networks = (container["NetworkSettings"].get("Networks") or {}).values()
     values: list[str] = []
@@ -153,12 +153,16 @@ def of_networks(container: Inspected, *keys: str) -> list[str]:
 
 
 class Container(HostedServer):
-    """A server that is a container. Its entry has `engine` and `ssh` as `find` returns them."""
+    """A server that is a container. Its entry has `engine` and `ssh` as `find_engine` returns them."""
 
     def functions(self) -> str:
-        return assigned(engine=self.entry["engine"], container=self.name) + script("timer") + script("container")
+        return (
+            shell_assignments(engine=self.entry["engine"], container=self.name)
+            + load_script("timer")
+            + load_script("container")
+        )
 
-    def inspected(self) -> Inspected:
+    def inspect(self) -> Inspection:
         """Return what the engine tells about it now."""
         [details] = inspect(self.shell, self.entry["engine"], [self.name])
         if details["Name"].lstrip("/") != self.name:  # an engine also takes the beginning of an id
@@ -167,15 +171,15 @@ class Container(HostedServer):
 
     def locate(self) -> Location:
         """Prefer the file's address, then a published port, then the container's own address."""
-        details = self.inspected()
+        details = self.inspect()
         port = self.entry["port"]
-        own_addresses = of_networks(details, *ADDRESSES)
-        known_as = (self.name, details["Config"]["Hostname"], *own_addresses, *of_networks(details, "Aliases"))
+        own_addresses = network_values(details, *ADDRESS_KEYS)
+        known_as = (self.name, details["Config"]["Hostname"], *own_addresses, *network_values(details, "Aliases"))
         if written := self.written_address(CONTAINERS):
             return Location(*written, known_as)
         if details["HostConfig"]["NetworkMode"] == "host":
-            return Location(resolved(self.host.hostname()), port, known_as)
-        if binding := published(details, port):
+            return Location(resolve_host(self.host.hostname()), port, known_as)
+        if binding := published_address(details, port):
             bound_address, published_port = binding
             return Location(self._reachable_address(bound_address), published_port, known_as)
         if not _is_up(details):
@@ -186,21 +190,21 @@ class Container(HostedServer):
         return Location(own_addresses[0], port, known_as)
 
     def lifetime(self) -> Lifetime | None:
-        details = self.inspected()
+        details = self.inspect()
         if not _is_up(details):
             return None
         started = datetime.datetime.fromisoformat(details["State"]["StartedAt"]).timestamp()
         return Lifetime(details["State"]["Pid"], started, details["Id"])
 
-    def described(self) -> str:
+    def describe(self) -> str:
         return f"the {self.entry['engine']} container {self.name} on {self.host}"
 
     def identities(self) -> list[str]:
-        return [self.inspected()["Id"]]
+        return [self.inspect()["Id"]]
 
     def cannot(self, fault: str) -> str:
         """Return why `kill`, `stop`, `pause` or `isolate` is impossible for it; empty if it is possible."""
-        details = self.inspected()
+        details = self.inspect()
         if fault in ("kill", "stop"):
             if details["HostConfig"].get("AutoRemove"):
                 return f"{fault} would remove {self.name} for good: start it without --rm"
@@ -215,11 +219,11 @@ class Container(HostedServer):
 
     def content_of(self, path: str) -> str:
         """Return the text of a file in it, without the engine's own notices; Failed if it cannot be read."""
-        return self.shell.run(f'{assigned(path=path)}inside cat -- "$path" 2>/dev/null')
+        return self.shell.run(f'{shell_assignments(path=path)}inside cat -- "$path" 2>/dev/null')
 
     def check_undo(self) -> None:
         """Raise PlatformError if the timer that undoes a fault could not run on the engine's machine."""
-        undo_needs.check(self.shell, commands={})
+        undo_needs.check_undo_possible(self.shell, commands={})
 
     def network(self) -> dict[str, str]:
         """Return the shell variables for the first way into its network that has nft or iptables."""
@@ -237,7 +241,7 @@ class Container(HostedServer):
 
         That is the network's gateway or, with a rootless engine, the container's own address.
         """
-        return of_networks(self.inspected(), "Gateway", "IPv6Gateway", *ADDRESSES)
+        return network_values(self.inspect(), "Gateway", "IPv6Gateway", *ADDRESS_KEYS)
 
     def _ways_into_network(self) -> Iterator[dict[str, str]]:
         """Yield the ways into the container's network, the simplest first, as variables of scripts/container.sh.
@@ -249,7 +253,7 @@ class Container(HostedServer):
             yield {"way": "image", "image": image}
             return
         yield {"way": "unshare" if self._is_rootless() else "nsenter"}
-        image = self.inspected()["Image"]
+        image = self.inspect()["Image"]
         yield from ({"way": way, "image": image} for way in ("image", "host"))
 
     def _reachable_address(self, address: str) -> str:
@@ -257,7 +261,7 @@ class Container(HostedServer):
         if self.host.destination and (address.startswith("127.") or address == "::1"):
             remedy = f"forward the port, and write {{{self.name}: ADDRESS:PORT}} in `containers`"
             raise PlatformError(f"{self.name} publishes its port only inside {self.host}: {remedy}")
-        return address or resolved(self.host.hostname())
+        return address or resolve_host(self.host.hostname())
 
     def _is_rootless(self) -> bool:
         return (
@@ -267,8 +271,8 @@ class Container(HostedServer):
         )
 
     def _podman_info(self, template: str) -> str:
-        return self.shell.run(f'{assigned(template=template)}podman info --format "$template" 2>/dev/null')
+        return self.shell.run(f'{shell_assignments(template=template)}podman info --format "$template" 2>/dev/null')
 
 
-def _is_up(container: Inspected) -> bool:
+def _is_up(container: Inspection) -> bool:
     return container["State"]["Status"] in ("running", "paused")

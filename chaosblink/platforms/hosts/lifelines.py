@@ -18,8 +18,9 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.hosts.rules import End, Opening, Socket, sockets
-from chaosblink.platforms.hosts.shell import Shell, assigned, script
+from chaosblink.platforms.hosts.rules import Opening
+from chaosblink.platforms.hosts.shell import Shell, load_script, shell_assignments
+from chaosblink.platforms.hosts.socket_table import Socket, SocketAddress, parse_ss
 
 DISK_PORTS = {"nfs": 2049, "nfs4": 2049, "cifs": 445, "smb3": 445, "iscsi": 3260, "nvme": 4420}
 """The usual port of each kind of network disk."""
@@ -27,7 +28,7 @@ UNKNOWN_DISKS = re.compile(
     r"ceph|lustre|gfs2|ocfs2|afs|beegfs|gpfs|fuse\.(glusterfs|ceph-fuse|sshfs|s3fs|gcsfuse|rclone|juicefs|mfs)"
 )
 """File systems whose servers their mount does not name."""
-OVER_UDP = {"wireguard", "vxlan", "geneve"}
+UDP_TUNNELS = {"wireguard", "vxlan", "geneve"}
 """The kinds of tunnel device whose packets are found by their UDP ports."""
 OTHER_TUNNELS = {"gre", "gretap", "ip6gre", "ip6gretap", "ipip", "ip6tnl", "sit", "vti", "vti6", "xfrm", "ovpn-dco"}
 """The kinds of tunnel device whose packets cannot be found."""
@@ -43,7 +44,7 @@ class Lifelines(NamedTuple):
     """The bridges that lead only to its own containers and guests, and their ports."""
 
 
-class _Link(NamedTuple):
+class _Device(NamedTuple):
     name: str
     master: str
     words: set[str]
@@ -57,7 +58,7 @@ class _Route(NamedTuple):
     source: str
 
 
-def find(shell: Shell) -> Lifelines:
+def find_lifelines(shell: Shell) -> Lifelines:
     """Return a machine's lifelines; PlatformError if they cannot be known."""
     return _Machine(shell).lifelines()
 
@@ -69,16 +70,16 @@ class _Machine:
         self._shell = shell
         if not shell.succeeds("has ip && has ss"):
             raise PlatformError(f"isolate needs ip and ss on {shell.host}: install iproute2")
-        self._sockets = {"tcp": sockets(self._run("ss -Htanp")), "udp": sockets(self._run("ss -Huanp"))}
-        self._links = {link.name: link for link in map(_parse_link, self._run("ip -d -o link show").splitlines())}
+        self._sockets = {"tcp": parse_ss(self._run("ss -Htanp")), "udp": parse_ss(self._run("ss -Huanp"))}
+        self._links = {link.name: link for link in map(_parse_device, self._run("ip -d -o link show").splitlines())}
 
     def lifelines(self) -> Lifelines:
         """Start from the ssh connection (`$connection` is SSH_CONNECTION), add the disks, and then their tunnels."""
         connection = self._run('echo "$connection"').split()
         if len(connection) != 4:
             raise PlatformError(f"{self._shell.host} does not set SSH_CONNECTION, so a partition might cut ssh")
-        client = End(_plain(connection[0]), int(connection[1]))
-        server = End(_plain(connection[2]), int(connection[3]))
+        client = SocketAddress(_bare_address(connection[0]), int(connection[1]))
+        server = SocketAddress(_bare_address(connection[2]), int(connection[3]))
 
         openings = {Opening("tcp", client.address, near=server.port)}
         is_relayed = self._route(client.address).device == "lo"  # ssh arrives through a program on the machine itself
@@ -96,11 +97,11 @@ class _Machine:
 
     def _run(self, command: str) -> str:
         """Run a command on the machine, with the functions of scripts/network.sh."""
-        return self._shell.run(f"{script('network')}\n{command} 2>/dev/null")
+        return self._shell.run(f"{load_script('network')}\n{command} 2>/dev/null")
 
     def _route(self, address: str) -> _Route:
         """Return the device and the source address of packets to an address."""
-        route = self._run(f'{assigned(address=address)}{{ ip -o route get "$address" || :; }}')
+        route = self._run(f'{shell_assignments(address=address)}{{ ip -o route get "$address" || :; }}')
         device = re.search(r" dev (\S+)", route)
         source = re.search(r" src (\S+)", route)
         return _Route(device[1] if device else "", source[1] if source else "")
@@ -115,14 +116,14 @@ class _Machine:
         words = self._links[device].words if device in self._links else set()
         if words & OTHER_TUNNELS:
             raise self._cannot_tell(f"which packets carry the tunnel {device}")
-        if words & OVER_UDP:  # the kernel's own sockets have no process
+        if words & UDP_TUNNELS:  # the kernel's own sockets have no process
             ports = {each.local.port for each in self._sockets["udp"] if not each.pids}
             openings = {Opening("udp", near=port) for port in ports}
             if "wireguard" not in words:  # VXLAN and Geneve send from any port, to the same port on the other side
                 openings |= {Opening("udp", far=port) for port in ports}
             return openings
         if "tun" in words:
-            return self._connections_of(self._run(f'{assigned(device=device)}holders_of "$device"'), device)
+            return self._connections_of(self._run(f'{shell_assignments(device=device)}holders_of "$device"'), device)
         return set()
 
     def _connections_of(self, pids: str, what: str) -> set[Opening]:
@@ -163,7 +164,7 @@ class _Machine:
             if relay_pids:
                 yield from self._connections_of(" ".join(map(str, relay_pids)), "a disk")
 
-    def _mount_servers(self) -> Iterator[End]:
+    def _mount_servers(self) -> Iterator[SocketAddress]:
         """Yield the servers of mounts. NFS before version 4 picks its ports freely, so it gets all."""
         for line in self._run("cat /proc/mounts").splitlines():
             _, mount_point, file_system, written, *_ = line.split()
@@ -172,15 +173,15 @@ class _Machine:
                 raise self._cannot_tell(f"which connections the {file_system} mount {mount_point} needs")
             if file_system in DISK_PORTS:
                 port = 0 if file_system == "nfs" else (int(options.get("port", 0)) or DISK_PORTS[file_system])
-                yield End(_plain(options["addr"]), port)
+                yield SocketAddress(_bare_address(options["addr"]), port)
 
-    def _block_device_servers(self) -> Iterator[End]:
+    def _block_device_servers(self) -> Iterator[SocketAddress]:
         """Yield the servers of network block devices, such as iSCSI targets."""
         for transport, *end in map(str.split, self._run("block_devices").splitlines()):
             if transport not in DISK_PORTS:
                 raise self._cannot_tell(f"which connections the disk {transport} needs")
             if len(end) == 2 and is_address(end[0]):
-                yield End(_plain(end[0]), int(end[1]))
+                yield SocketAddress(_bare_address(end[0]), int(end[1]))
 
     def _local_addresses(self, openings: Iterable[Opening]) -> Iterator[str]:
         """Yield the local addresses of the openings' sockets. An unbound socket uses the first of each device."""
@@ -220,16 +221,16 @@ def is_address(text: str) -> bool:
     return True
 
 
-def _parse_link(line: str) -> _Link:
+def _parse_device(line: str) -> _Device:
     """Parse a line of `ip -d -o link show`, which begins like `5: veth1@if4:`."""
     master = re.search(r" master (\S+)", line)
     _, *details = line.split("\\")  # `-o` joins the lines with backslashes, and each detail begins with its kind
     kinds = {detail.split()[0] for detail in details if detail.split()}
     name = line.split()[1].rstrip(":").partition("@")[0]
-    return _Link(name, master[1] if master else "", kinds)
+    return _Device(name, master[1] if master else "", kinds)
 
 
-def _plain(address: str) -> str:
+def _bare_address(address: str) -> str:
     """Return an address without its zone, and without the prefix that maps IPv4 into IPv6."""
     return str(ipaddress.ip_address(address.partition("%")[0].removeprefix("::ffff:")))
 

@@ -14,7 +14,7 @@ from chaosblink.platforms.hosts.target import HostsTarget
 
 
 @contextmanager
-def of_servers(target: HostsTarget) -> Iterator[None]:
+def lock_servers(target: HostsTarget) -> Iterator[None]:
     """Lock every server while the block runs; PlatformError if another command holds one.
 
     Two files may name one server differently. So each server has several locks: one for each of its addresses, and one

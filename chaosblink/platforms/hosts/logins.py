@@ -21,7 +21,7 @@ _sockets: dict[tuple[str, ...], Path | None] = {}
 
 
 @contextmanager
-def shared(command: list[str], environment: dict[str, str]) -> Iterator[list[str]]:
+def shared_ssh_command(command: list[str], environment: dict[str, str]) -> Iterator[list[str]]:
     """Yield an ssh command that uses the machine's one connection. If there is none yet, other threads wait."""
     key = tuple(command)
     with _first_logins[key]:
@@ -38,7 +38,7 @@ def shared(command: list[str], environment: dict[str, str]) -> Iterator[list[str
     yield sharing
 
 
-def end() -> None:
+def close_shared_connections() -> None:
     """End each connection as soon as no shell of any process uses it."""
     for socket in {each for each in _sockets.values() if each and each.exists()}:
         command = ["ssh", "-F", "none", "-O", "stop", "-S", str(socket), "unused"]  # ssh demands a destination

@@ -14,16 +14,16 @@ from chaosblink.platforms.hosts.server import HostedServer
 
 READY_WITHIN_S = 10.0
 """Seconds after which a `ready` command counts as failed."""
-MACHINE = "{ cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/net; } 2>/dev/null || uname -n"
+_PRINT_MACHINE_ID = "{ cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/net; } 2>/dev/null || uname -n"
 """Prints the boot id and the network namespace, or the host name where /proc has neither."""
 
 
 def machine_of(server: HostedServer) -> str:
     """Return a text that is the same for all servers of one machine, under whichever names ssh reaches it."""
-    return server.shell.run(MACHINE)
+    return server.shell.run(_PRINT_MACHINE_ID)
 
 
-def network(server: HostedServer, all_servers: list[HostedServer]) -> dict[str, str]:
+def partition_variables(server: HostedServer, all_servers: list[HostedServer]) -> dict[str, str]:
     """Return the shell variables with which a server is cut off; PlatformError if that is impossible.
 
     `cuts` is "machine" if neither the run nor another server is on its machine. Otherwise only its processes are cut.
@@ -35,7 +35,7 @@ def network(server: HostedServer, all_servers: list[HostedServer]) -> dict[str, 
         variables["cuts"] = "machine" if alone else "processes"
         if not alone:
             server.check_process_cut(variables["tool"])
-    reach.check_possible(server, variables)
+    reach.check_partition_possible(server, variables)
     return variables
 
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from chaosblink.instances import Lifetime, PlatformError
 from chaosblink.platforms.file.place_keys import MACHINES, PROCESSES
 from chaosblink.platforms.hosts import undo_needs
-from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
-from chaosblink.platforms.hosts.shell import Host, assigned, script
+from chaosblink.platforms.hosts.server import HostedServer, Location, resolve_host
+from chaosblink.platforms.hosts.shell import Host, load_script, shell_assignments
 from chaosblink.system.redaction import redacted
 
 
@@ -30,13 +30,13 @@ class Process(HostedServer):
     def functions(self) -> str:
         """Return the shell code that finds, starts and stops the server, through systemd or through its pid files."""
         if "unit" in self.entry:
-            of_supervisor = assigned(unit=self._unit) + script("unit")
+            of_supervisor = shell_assignments(unit=self._unit) + load_script("unit")
         else:
             words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
-            of_supervisor = assigned(pid_files="\n".join(self._pid_files), **words) + script("pid_file")
+            of_supervisor = shell_assignments(pid_files="\n".join(self._pid_files), **words) + load_script("pid_file")
         # On this machine, the user's commands run in the platform file's folder.
         directory = "." if self.host.destination else self.entry["directory"]
-        return assigned(directory=directory) + script("timer") + script("process") + of_supervisor
+        return shell_assignments(directory=directory) + load_script("timer") + load_script("process") + of_supervisor
 
     def locate(self) -> Location:
         address = self.written_address(PROCESSES)
@@ -47,7 +47,7 @@ class Process(HostedServer):
         fields = self.shell.run("life || :").split()
         return Lifetime(int(fields[0]), float(fields[1])) if fields else None
 
-    def described(self) -> str:
+    def describe(self) -> str:
         """Return the server and its commands as one line, to which the user agrees before the first fault."""
         where = f"on {self.host}{', as root' if self.host.sudo else ''}"
         if "unit" in self.entry:
@@ -90,7 +90,7 @@ class Process(HostedServer):
     def check_undo(self) -> None:
         """Raise PlatformError if the timer that undoes a fault, or the user's commands, could not run on the host."""
         commands: dict[str, str] = {key: self._command(key) for key in ("start", "stop") if key in self.entry}
-        undo_needs.check(self.shell, commands)
+        undo_needs.check_undo_possible(self.shell, commands)
 
     def network(self) -> dict[str, str]:
         """Return the machine's firewall program, and the id and addresses of its network namespace."""
@@ -136,5 +136,5 @@ class Machine(Process):
         """Return the address from the platform file, or else the one that ssh connects to."""
         _network_id, *names = self.shell.run("identity").split()
         hostname = self.host.hostname()
-        address, port = self.written_address(MACHINES) or (resolved(hostname), self.entry["port"])
+        address, port = self.written_address(MACHINES) or (resolve_host(hostname), self.entry["port"])
         return Location(address, port, (self.short_name, hostname, *names))

@@ -17,8 +17,8 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.hosts.process import Machine
-from chaosblink.platforms.hosts.server import resolved, split_address
-from chaosblink.platforms.hosts.target import HostsTarget, disconnect
+from chaosblink.platforms.hosts.server import resolve_host, split_address
+from chaosblink.platforms.hosts.target import HostsTarget, disconnect_all
 from chaosblink.system.environment import forget_network
 
 
@@ -30,7 +30,7 @@ class _ReadOnly(HostsTarget):
         component, server = self.servers[name]
         if not isinstance(server, Machine):
             return super()._located(name)
-        address, port = server.written_address(MACHINES) or (resolved(server.host.hostname()), server.entry["port"])
+        address, port = server.written_address(MACHINES) or (resolve_host(server.host.hostname()), server.entry["port"])
         instance = Instance(
             name,
             component,
@@ -52,7 +52,7 @@ class _Discovered(_ReadOnly):
         host, port = split_address(self.parts[component].servers[server.name])
         address = host
         with suppress(PlatformError):  # a dead member may have lost its name, and is then a finding
-            address = resolved(host)
+            address = resolve_host(host)
         node = address if isinstance(server, Machine) else str(server.host)
         known_as = f"{server.name},{host}"
         instance = Instance(
@@ -65,7 +65,7 @@ class _Discovered(_ReadOnly):
 
 
 @contextmanager
-def opened(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarget]:
+def open_read_only(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarget]:
     """Yield the servers as a target, whose secrets go into the `private` folder. Discovered ones have no `file`."""
     # Only a container engine may need root for reading.
     without_sudo = {
@@ -78,4 +78,4 @@ def opened(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarg
         forget_network()
         yield target
     finally:
-        disconnect()
+        disconnect_all()

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
+from chaosblink.platforms.hosts.socket_table import Socket, SocketAddress, ip_family
 
 
 class Direction(NamedTuple):
@@ -48,7 +49,7 @@ class Opening(NamedTuple):
 
     def for_nft(self, direction: Direction) -> str:
         """Return the expression that matches them."""
-        address = [f"{_family(self.address)} {direction.far}addr {self.address}"] if self.address else []
+        address = [f"{ip_family(self.address)} {direction.far}addr {self.address}"] if self.address else []
         ports = [f"{self.protocol} {side}port {port}" for side, port in self._ports(direction)]
         return " ".join([*address, f"meta l4proto {self.protocol}", *ports])
 
@@ -101,7 +102,7 @@ class NetworkCut:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         chains = {self._hook(direction): list(self._for_nft(direction)) for direction in self.directions}
         return {
-            "nft_rules": "\n".join([_table(self.token, chains, priority=-300), *self._against_announcements()]),
+            "nft_rules": "\n".join([_nft_table(self.token, chains, priority=-300), *self._against_announcements()]),
             "iptables_rules": "\n".join(self._for_iptables(4)),
             "ip6tables_rules": "\n".join(self._for_iptables(6)),
         }
@@ -119,14 +120,16 @@ class NetworkCut:
 
     def _for_nft(self, direction: Direction) -> Iterator[str]:
         if self.ssh_port:
-            yield from (f'{_device(direction)} "{_name(one)}" accept' for one in ("lo", *self.inner))
+            yield from (
+                f'{_device_keyword(direction)} "{_checked_device_name(one)}" accept' for one in ("lo", *self.inner)
+            )
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
             yield from ("ip frag-off & 0x1fff != 0 accept", "frag frag-off != 0 accept")
         else:
             # Spare loopback by address and not by device: a rootless engine delivers published ports through `lo`.
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
-        yield f"icmpv6 type {_set(ESSENTIAL_ICMP6)} accept"
+        yield f"icmpv6 type {_nft_set(ESSENTIAL_ICMP6)} accept"
         yield from (f"{each.for_nft(direction)} accept" for each in self._openings())
         yield from _let_rest_pass(self.percent, direction)
         yield _drop_or_queue(self.queue)
@@ -137,7 +140,8 @@ class NetworkCut:
             return
         yield f"table netdev chaosblink_{self.token} {{"
         for number, device in enumerate(self.outer):
-            yield f'chain out{number} {{\ntype filter hook egress device "{_name(device)}" priority 0; policy accept;'
+            hook = f'type filter hook egress device "{_checked_device_name(device)}" priority 0; policy accept;'
+            yield f"chain out{number} {{\n{hook}"
             for address in (*self.announced, "fe80::/10"):
                 yield f"ip6 saddr {address} accept" if ":" in address else f"arp saddr ip {address} accept"
             yield from ("meta protocol arp drop", "icmpv6 type nd-neighbor-advert drop", "}")
@@ -158,7 +162,10 @@ class NetworkCut:
     def _spared(self, direction: Direction, version: int) -> Iterator[str]:
         """Yield the iptables options of the packets that pass, for IP version 4 or 6."""
         if self.ssh_port:
-            yield from (f"-{'i' if direction is INBOUND else 'o'} {_name(device)}" for device in ("lo", *self.inner))
+            yield from (
+                f"-{'i' if direction is INBOUND else 'o'} {_checked_device_name(device)}"
+                for device in ("lo", *self.inner)
+            )
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
         if self.percent < 100 and direction is OUTBOUND:
@@ -176,50 +183,7 @@ class NetworkCut:
                     yield f"-d {each.address} -p tcp -m conntrack --ctdir REPLY --ctorigdstport {each.near}"
 
 
-class End(NamedTuple):
-    """One end of a socket; a listener on all addresses has none."""
-
-    address: str
-    port: int
-
-    def matched(self, side: str, protocol: str = "tcp") -> str:
-        """Return the nft expression for packets that have this as their source (`s`) or destination (`d`)."""
-        port = f"{protocol} {side}port {self.port}"
-        if not self.address:
-            return f"fib {side}addr type local {port}"
-        return f"{_family(self.address)} {side}addr {self.address} {port}"
-
-    def takes(self, other: End) -> bool:
-        """Return whether this listener serves the other end."""
-        return self.port == other.port and self.address in ("", other.address)
-
-
-class Socket(NamedTuple):
-    """A line of `ss -Htanp`."""
-
-    listens: bool
-    local: End
-    peer: End
-    pids: set[int]
-
-
-def sockets(listing: str) -> list[Socket]:
-    """Parse the output of `ss -Htanp`."""
-    parsed = []
-    for line in listing.splitlines():
-        state, _, _, local, peer, *_ = line.split()
-        pids = {int(pid) for pid in re.findall(r",pid=(\d+),", line)}
-        parsed.append(Socket(state == "LISTEN", _end(local), _end(peer), pids))
-    return parsed
-
-
-def _end(text: str) -> End:
-    host, _, port = text.rpartition(":")
-    address = host.partition("%")[0].strip("[]").removeprefix("::ffff:")
-    return End("" if address in ("*", "0.0.0.0", "::") else address, int(port) if port.isdecimal() else 0)
-
-
-class Group(NamedTuple):
+class Cgroup(NamedTuple):
     """Processes in a control group of their own. A socket that they opened before is known only by its ends."""
 
     path: str
@@ -242,8 +206,8 @@ class ProcessCut:
 
     token: str
     directions: list[Direction]
-    server: Group
-    friends: list[Group]
+    server: Cgroup
+    friends: list[Cgroup]
     clients: list[str]
     datagrams: Sequence[Socket] = ()
     """The server's UDP sockets."""
@@ -268,20 +232,20 @@ class ProcessCut:
             ends.append(self.server.matched())  # the sockets that it opens from now on
             chains[direction.hook] += _let_rest_pass(self.percent, direction)
             chains[direction.hook] += [f"{each} {_drop_or_queue(self.queue)}" for each in ends]
-        return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
+        return {"nft_rules": _nft_table(self.token, chains, priority=-150)}  # after connection tracking
 
-    def _spared(self, listeners: list[End], direction: Direction) -> Iterator[str]:
+    def _spared(self, listeners: list[SocketAddress], direction: Direction) -> Iterator[str]:
         """Yield the rules that let the server itself, its `friends` and the `clients` reach its listeners."""
         for listener in listeners:
             for client in self.clients:
-                yield f"{_family(client)} {direction.far}addr {client} {listener.matched(direction.near)} accept"
+                yield f"{ip_family(client)} {direction.far}addr {client} {listener.matched(direction.near)} accept"
             for group in (self.server, *self.friends):
                 if direction is OUTBOUND:  # a new connection from the group gets the mark
                     yield f"{listener.matched('d')} {group.matched()} ct mark set 0x{self.token}"
                 # Connections that are older than the group are known by their source ports.
                 if ports := {each.local.port for each in group.sockets if listener.takes(each.peer)}:
-                    yield f"{listener.matched('d')} tcp sport {_set(ports)} accept"
-                    yield f"{listener.matched('s')} tcp dport {_set(ports)} accept"
+                    yield f"{listener.matched('d')} tcp sport {_nft_set(ports)} accept"
+                    yield f"{listener.matched('s')} tcp dport {_nft_set(ports)} accept"
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,13 +253,13 @@ class ConnectionCut:
     """Drops what is sent on some open TCP connections, each given by its near and its far end."""
 
     token: str
-    connections: list[tuple[End, End]]
+    connections: list[tuple[SocketAddress, SocketAddress]]
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         drops = [f"{near.matched('s')} {far.matched('d')} counter drop" for near, far in self.connections]
         return {
-            "nft_rules": _table(self.token, {"output": drops}, priority=-300),
+            "nft_rules": _nft_table(self.token, {"output": drops}, priority=-300),
             "iptables_rules": "\n".join(self._for_iptables("ip")),
             "ip6tables_rules": "\n".join(self._for_iptables("ip6")),
         }
@@ -304,43 +268,45 @@ class ConnectionCut:
         chain = f"chaosblink-{self.token}-OUTPUT"
         yield from ("*filter", f":{chain} - [0:0]")
         for near, far in self.connections:
-            if _family(far.address) == family:
+            if ip_family(far.address) == family:
                 ports = f"--sport {near.port} --dport {far.port}"
                 yield f"-A {chain} -s {near.address} -d {far.address} -p tcp {ports} -j DROP"
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
 
 
-def of_pod(chosen: list[Direction], spared: Sequence[str]) -> str:
+def pod_partition_table(chosen: list[Direction], spared: Sequence[str]) -> str:
     """Return the table that cuts off a pod, except from itself and from these addresses."""
     chains = {}
     for direction in chosen:
-        accepted = [f"{_family(address)} {direction.far}addr {address} accept" for address in spared]
-        chains[direction.hook] = [f"{_device(direction)} lo accept", *accepted, _drop_or_queue()]
-    return _table("", chains, priority=-300)
+        accepted = [f"{ip_family(address)} {direction.far}addr {address} accept" for address in spared]
+        chains[direction.hook] = [f"{_device_keyword(direction)} lo accept", *accepted, _drop_or_queue()]
+    return _nft_table("", chains, priority=-300)
 
 
-def of_uplink(chosen: list[Direction], device: str) -> str:
+def uplink_partition_table(chosen: list[Direction], device: str) -> str:
     """Return the table that drops all packets on one device of a machine, including those of its containers."""
     chains = {
-        MACHINE_HOOKS[direction.hook]: [f'{_device(direction)} "{_name(device)}" {_drop_or_queue()}']
+        MACHINE_HOOKS[direction.hook]: [
+            f'{_device_keyword(direction)} "{_checked_device_name(device)}" {_drop_or_queue()}'
+        ]
         for direction in chosen
     }
-    return _table("", chains, priority=-300)
+    return _nft_table("", chains, priority=-300)
 
 
-def on_bridge(direction: Direction, address: str, spared: str = "", percent: int = 100) -> str:
+def bridge_drop_rule(direction: Direction, address: str, spared: str = "", percent: int = 100) -> str:
     """Return the rule that drops a share of one server's forwarded frames, except those of a spared address."""
     others = f" ip {direction.far}addr != {spared}" if spared else ""
     share = f" numgen random mod 100 < {percent:d}" if percent < 100 else ""
     return f"ip {direction.near}addr {address}{others}{share} {_drop_or_queue()}"
 
 
-def untracked(token: str, mark: int) -> str:
+def notrack_table(token: str, mark: int) -> str:
     """Return the table that keeps outgoing packets with this mark from connection tracking, and so from NAT."""
-    return _table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)  # just before the cuts
+    return _nft_table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)  # just before the cuts
 
 
-def _device(direction: Direction) -> str:
+def _device_keyword(direction: Direction) -> str:
     return "iifname" if direction is INBOUND else "oifname"
 
 
@@ -357,7 +323,7 @@ def _let_rest_pass(percent: int, direction: Direction) -> list[str]:
     return [*datagrams, f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
 
 
-def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
+def _nft_table(token: str, chains: dict[str, list[str]], priority: int) -> str:
     """Return an nft table with one chain of rules for each hook.
 
     A lower `priority` runs earlier: connection tracking has -200, and NAT has -100 inbound and 100 outbound.
@@ -369,17 +335,12 @@ def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
     return "\n".join([*lines, "}"])
 
 
-def _family(address: str) -> str:
-    """Return nft's name of an address's family; ValueError for any other text, which so never becomes a rule."""
-    return "ip" if ipaddress.ip_address(address).version == 4 else "ip6"
-
-
-def _name(device: str) -> str:
+def _checked_device_name(device: str) -> str:
     """Return a device's name; PlatformError for one that a rule would not take as mere text."""
     if not re.fullmatch(r"\w[\w.-]*", device, re.ASCII):
         raise PlatformError(f"isolate cannot name the network device {device!r} in a rule; rename it")
     return device
 
 
-def _set(ports: Iterable[int]) -> str:
+def _nft_set(ports: Iterable[int]) -> str:
     return f"{{ {', '.join(map(str, sorted(set(ports))))} }}"

@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 from chaosblink.instances import Lifetime, PlatformError
 from chaosblink.platforms.file.place_keys import LOG
 from chaosblink.platforms.hosts.shared_shells import SharedShell
-from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell, assigned, script
-from chaosblink.platforms.logs import READ
+from chaosblink.platforms.hosts.shell import COMMAND_TIMEOUT_S, Host, Shell, load_script, shell_assignments
+from chaosblink.platforms.logs import MAX_FETCHED_BYTES
 
 _LOG_SIZE = 'if [ -e "$1" ]; then [ -f "$1" ] && wc -c <"$1"; else echo 0; fi'
 """Fails for a pipe or a device, because reading one would take the lines away from their reader."""
@@ -38,7 +38,7 @@ def split_address(written: str) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
-def resolved(host: str) -> str:
+def resolve_host(host: str) -> str:
     """Return a host's address, IPv4 if it has one, so that no measurement waits for a name server."""
     try:
         answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
@@ -79,7 +79,7 @@ class HostedServer:
         """Return the pid (on its own host) and start time of its main process; None while it is down."""
         raise NotImplementedError
 
-    def described(self) -> str:
+    def describe(self) -> str:
         """Return what a user agrees to before the first fault: the server, and every command that may run."""
         raise NotImplementedError
 
@@ -111,7 +111,7 @@ class HostedServer:
         if not isinstance(self.entry[place], dict):
             return None
         host, port = split_address(self.entry[place][self.name])
-        return resolved(host), port
+        return resolve_host(host), port
 
     def connect(self) -> Shell:
         """Return a new shell on the host that knows the server's functions."""
@@ -126,7 +126,7 @@ class HostedServer:
             self._shell = SharedShell(self.host, self.functions())
         return self._shell
 
-    def output_of(self, words: list[str], within: float = ANSWER_S) -> str:
+    def output_of(self, words: list[str], within: float = COMMAND_TIMEOUT_S) -> str:
         """Run a command in the container or on the machine of the server."""
         return self.shell.run(f"inside {shlex.join(words)}", within)
 
@@ -137,12 +137,12 @@ class HostedServer:
         return int(self.shell.run("date +%s"))
 
     def log(self, after: int) -> str:
-        """Return the first READ bytes that the server has logged after that result of `log_end`."""
+        """Return the first MAX_FETCHED_BYTES bytes that the server has logged after that result of `log_end`."""
         reader = f"output_since {after}"
         if self._log_file:
             start = after if self.log_end() >= after else 0  # a file that has shrunk was rotated
             reader = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
-        return self.shell.run(f"{reader} 2>&1 | head -c {READ}")
+        return self.shell.run(f"{reader} 2>&1 | head -c {MAX_FETCHED_BYTES}")
 
     @cached_property
     def _log_file(self) -> str:
@@ -154,13 +154,15 @@ class HostedServer:
     def firewall_tool(self, **way: str) -> str:
         """Return `nft` or `iptables`, whichever may change the server's network in this way; empty if neither."""
         with suppress(PlatformError):
-            return self.in_network(way, f"{script('firewall')}\nfind_tool")
+            return self.in_network(way, f"{load_script('firewall')}\nfind_tool")
         return ""
 
     def in_network(self, way: dict[str, str], commands: str) -> str:
         """Run commands in the server's network, with the functions of scripts/network.sh."""
-        text = f"PATH=$PATH:/usr/sbin:/sbin\n{script('network')}\n{commands}"
-        return self.shell.run(f'{assigned(**way, text=text)}printf "%s\\n" "$text" | in_network sh 2>/dev/null')
+        text = f"PATH=$PATH:/usr/sbin:/sbin\n{load_script('network')}\n{commands}"
+        return self.shell.run(
+            f'{shell_assignments(**way, text=text)}printf "%s\\n" "$text" | in_network sh 2>/dev/null'
+        )
 
     def close(self) -> None:
         """End the connection."""

@@ -6,11 +6,11 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell
+from chaosblink.platforms.hosts.shell import COMMAND_TIMEOUT_S, Host, Shell
 
-OVER_SSH = 3
+MAX_SSH_SHELLS = 3
 """The most shells that one process keeps on another machine. A run has two such processes, and each fault adds one."""
-HERE = 8
+MAX_LOCAL_SHELLS = 8
 """The most shells that one process keeps on this machine."""
 
 
@@ -19,7 +19,7 @@ class _Pool:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._free_slots = threading.Semaphore(OVER_SSH if host.destination else HERE)
+        self._free_slots = threading.Semaphore(MAX_SSH_SHELLS if host.destination else MAX_LOCAL_SHELLS)
         self._idle: list[Shell] = []
 
     @contextmanager
@@ -62,7 +62,7 @@ class SharedShell(Shell):
     def is_open(self) -> bool:
         return True
 
-    def run(self, command: str, within: float = ANSWER_S) -> str:
+    def run(self, command: str, within: float = COMMAND_TIMEOUT_S) -> str:
         with self._pool.borrowed() as shell:
             # The subshell keeps the variables to itself. Over ssh, $1 is SSH_CONNECTION.
             return shell.run(f"(connection=${{1-}}\n{self._functions}\n{command}\n)", within)

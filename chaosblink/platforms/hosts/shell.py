@@ -25,7 +25,7 @@ from chaosblink.platforms.hosts import logins
 from chaosblink.system.environment import CALLERS, LANGUAGE
 from chaosblink.system.redaction import redacted
 
-ANSWER_S = 60.0
+COMMAND_TIMEOUT_S = 60.0
 """Seconds for a command that waits for nothing, and for the connection before it."""
 SSH_OPTIONS = (
     "BatchMode=yes",
@@ -37,7 +37,7 @@ SSH_OPTIONS = (
 """Everything else comes from the user's own configuration."""
 
 
-class Failed(PlatformError):
+class CommandFailed(PlatformError):
     """A command has ended with an error; its host still answers."""
 
 
@@ -85,12 +85,12 @@ class Host:
 
 
 @cache
-def script(name: str) -> str:
+def load_script(name: str) -> str:
     """Return the shell functions in a file of the folder `scripts`."""
     return (Path(__file__).with_name("scripts") / f"{name}.sh").read_text(encoding="utf-8")
 
 
-def assigned(**variables: object) -> str:
+def shell_assignments(**variables: object) -> str:
     """Return shell assignments in which every value stays text."""
     return "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
 
@@ -107,7 +107,7 @@ class Shell:
         environment = {name: value for name, value in CALLERS.items() if not name.startswith("CHAOSBLINK_")}
         environment["PATH"] = os.environ.get("PATH", os.defpath)
         command = host.command()
-        login = logins.shared(command, environment) if host.destination else nullcontext(command)
+        login = logins.shared_ssh_command(command, environment) if host.destination else nullcontext(command)
         try:
             with login as words:  # adds the options that share one ssh connection
                 self._process = subprocess.Popen(
@@ -133,7 +133,7 @@ class Shell:
     def is_open(self) -> bool:
         return self._process.poll() is None
 
-    def run(self, command: str, within: float = ANSWER_S) -> str:
+    def run(self, command: str, within: float = COMMAND_TIMEOUT_S) -> str:
         """Return a command's output; Failed if it ends with an error, PlatformError if the connection is lost."""
         return self._exchange(f"{{ {command}\n}} </dev/null 2>&1; printf '\\n%s %s\\n' {self._end} $?\n", within)
 
@@ -141,7 +141,7 @@ class Shell:
         """Return whether a command ends without an error."""
         try:
             self.run(command)
-        except Failed:
+        except CommandFailed:
             return False
         return True
 
@@ -149,7 +149,7 @@ class Shell:
         """Continue in the shell that `PREFIX sh` starts, such as one in a container; PlatformError if there is none."""
         # The inner shell prints the marker once it runs. If it cannot start, `exit` ends the outer one too.
         greeting = shlex.quote(f"printf '\\n%s 0\\n' {self._end}; exec sh")
-        self._exchange(f"{prefix} sh -c {greeting}; exit\n", ANSWER_S)
+        self._exchange(f"{prefix} sh -c {greeting}; exit\n", COMMAND_TIMEOUT_S)
         self._prepare()
 
     def close(self) -> None:
@@ -166,9 +166,9 @@ class Shell:
 
     def _prepare(self) -> None:
         """Skip what a login prints, and find root's programs too."""
-        self.run(f"{assigned(**LANGUAGE)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
+        self.run(f"{shell_assignments(**LANGUAGE)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
         if socket := self.host.engine_socket:
-            self.run(f"{assigned(DOCKER_HOST=socket, CONTAINER_HOST=socket)}export DOCKER_HOST CONTAINER_HOST")
+            self.run(f"{shell_assignments(DOCKER_HOST=socket, CONTAINER_HOST=socket)}export DOCKER_HOST CONTAINER_HOST")
 
     def _exchange(self, text: str, within: float) -> str:
         """Send text, and return the output up to the end marker; Failed if the status after that is not 0."""
@@ -180,7 +180,7 @@ class Shell:
                 self.close()
                 raise
         if status:
-            raise Failed(f"{self.host}: {last_words(output) or f'a command ended with exit code {status}'}")
+            raise CommandFailed(f"{self.host}: {output_tail(output) or f'a command ended with exit code {status}'}")
         return output
 
     def _send(self, data: bytes) -> None:
@@ -207,7 +207,7 @@ class Shell:
 
     def _why_lost(self, output: str) -> str:
         """Return the message for a lost connection, with the likely remedy."""
-        message = f"{self.host}: {last_words(output) or 'the connection was lost'}"
+        message = f"{self.host}: {output_tail(output) or 'the connection was lost'}"
         if "sudo" in output:
             return f"{message}; `sudo -n sh` must work there without a password"
         if "Connection refused" in output:
@@ -217,7 +217,7 @@ class Shell:
         return message
 
 
-def last_words(output: str) -> str:
+def output_tail(output: str) -> str:
     """Return the end of a command's output on one line, without secrets."""
     last_lines = redacted(output).strip().splitlines()[-3:]
     words = " ".join(last_lines).split()

@@ -32,7 +32,7 @@ from chaosblink.platforms.file.path_keys import without_header_values
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file.server_keys import READY
-from chaosblink.platforms.file_target import SUMMARY, FileTarget
+from chaosblink.platforms.file_target import SUMMARY_FILE, FileTarget
 from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, reach
 from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.engine import Container
@@ -42,13 +42,13 @@ from chaosblink.system.environment import DESCRIPTION, forget_network
 from chaosblink.system.redaction import NAMED, SHORTEST
 from chaosblink.system.state import state_root, unwritable, write_private
 
-SERVERS: dict[str, type[HostedServer]] = {
+SERVER_CLASSES: dict[str, type[HostedServer]] = {
     CONTAINERS: Container,
     MACHINES: Machine,
     PROCESSES: Process,
     MANAGED_ENDPOINT: Endpoint,
 }
-POSSIBLE = ("kill", "stop", "pause", "isolate")
+BASIC_FAULTS = ("kill", "stop", "pause", "isolate")
 """The basic faults, about which each server is asked. All others build on these."""
 T = TypeVar("T")
 _servers: dict[tuple[str, str], HostedServer] = {}
@@ -63,19 +63,19 @@ class ComponentServer(NamedTuple):
 
 def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
     """Return a server of a completed entry; a process keeps one connection to it."""
-    return _servers.setdefault((name, json.dumps(entry, sort_keys=True)), SERVERS[place_of(entry)](name, entry))
+    return _servers.setdefault((name, json.dumps(entry, sort_keys=True)), SERVER_CLASSES[place_of(entry)](name, entry))
 
 
-def state_of(file: Path) -> Path:
+def state_folder_of(file: Path) -> Path:
     """Return the folder with the state of a platform file."""
     return state_root() / "servers" / hashlib.sha256(os.fsencode(file.resolve())).hexdigest()[:16]
 
 
-def disconnect() -> None:
+def disconnect_all() -> None:
     """End this process's connections to all servers; the next command makes a new one."""
     for server in _servers.values():
         server.close()
-    logins.end()
+    logins.close_shared_connections()
 
 
 class HostsTarget(FileTarget):
@@ -106,8 +106,8 @@ class HostsTarget(FileTarget):
             entry = part.written | {"port": part.port, "directory": str(path.parent)}
             if "ssh_config" in entry:
                 entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
-            entries[component] = (entry | engine.find(entry)) if part.place == CONTAINERS else entry
-        return cls(file.stem, state_of(file), shlex.join(["--platform", str(file)]), parts.content, entries)
+            entries[component] = (entry | engine.find_engine(entry)) if part.place == CONTAINERS else entry
+        return cls(file.stem, state_folder_of(file), shlex.join(["--platform", str(file)]), parts.content, entries)
 
     @classmethod
     def reopened(cls, summary: Path) -> HostsTarget:
@@ -144,19 +144,19 @@ class HostsTarget(FileTarget):
                 "content": self.parts.content,
                 "entries": self._entries,
             }
-            for name, content in {**files, SUMMARY: json.dumps(summary).encode()}.items():
+            for name, content in {**files, SUMMARY_FILE: json.dumps(summary).encode()}.items():
                 (self._shared / name).parent.mkdir(parents=True, exist_ok=True)
                 write_private(self._shared / name, content)
             forget_network()
             self._in_use = self._holds = True
-            os.environ[DESCRIPTION] = str(self._shared / SUMMARY)
+            os.environ[DESCRIPTION] = str(self._shared / SUMMARY_FILE)
             try:
                 yield self
             finally:
                 self._holds = False
                 del os.environ[DESCRIPTION]
                 shutil.rmtree(self._private, ignore_errors=True)
-                disconnect()
+                disconnect_all()
 
     @contextmanager
     def hold(self) -> Iterator[None]:
@@ -200,7 +200,7 @@ class HostsTarget(FileTarget):
         lives = self._ask_each_server(lambda name: self.servers[name].server.lifetime())
         stopped = [self.servers[name].server for name, life in lives.items() if not life]
         if stopped:
-            down = [server.described().partition(";")[0] for server in stopped]  # without their commands
+            down = [server.describe().partition(";")[0] for server in stopped]  # without their commands
             hints = (server.why_down() for server in stopped)
             remedy = next(filter(None, hints), "start each, or correct the platform file")
             raise PlatformError(f"not running: {'; '.join(down)}; {remedy}")
@@ -244,7 +244,7 @@ class HostsTarget(FileTarget):
             return self._refusal(fault)
         if fault == "switchover":
             return ""
-        if fault not in POSSIBLE:
+        if fault not in BASIC_FAULTS:
             return f"{fault} is not possible outside a cluster"
         return self._cached(f"cannot-{fault}", lambda: self._refusal(fault))
 
@@ -273,7 +273,7 @@ class HostsTarget(FileTarget):
         if name not in self._product_servers:
             all_servers = [server for _, server in self.servers.values()]
             return self._cached(
-                f"network-{name}", lambda: other_servers.network(self.servers[name].server, all_servers)
+                f"network-{name}", lambda: other_servers.partition_variables(self.servers[name].server, all_servers)
             )
         return self._cached("networks", self._networks)[name]
 
@@ -296,7 +296,7 @@ class HostsTarget(FileTarget):
 
     def own_secrets(self, instance: Instance) -> list[str]:
         server = self.server(instance)
-        variables = engine.variables(server.inspected()) if isinstance(server, Container) else {}
+        variables = engine.environment_of(server.inspect()) if isinstance(server, Container) else {}
         return [
             value for name, value in variables.items() if re.search(f"(?i){NAMED}", name) and len(value) >= SHORTEST
         ]
@@ -316,9 +316,9 @@ class HostsTarget(FileTarget):
         return self.look_up_services(self._service_of)
 
     def _service_of(self, part: Part) -> Service:
-        first = next(server for component, server in self.servers.values() if component == part.kind)
+        first = next(server for component, server in self.servers.values() if component == part.component)
         service = accounts.service_of(part, first, self._private)
-        if part.place != MANAGED_ENDPOINT and part.entry.checks_names(service):
+        if part.place != MANAGED_ENDPOINT and part.product.checks_names(service):
             service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._certified_names(part))))
         return service
 
@@ -326,7 +326,7 @@ class HostsTarget(FileTarget):
         """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
         yield from (host for host, _ in store.entrances)
         for one in self.instances():
-            if not is_other(one.component) and components.store_for(one.component) == store.kind:
+            if not is_other(one.component) and components.store_for(one.component) == store.component:
                 server = self.server(one)
                 yield from one.known_as.split(",")
                 if written := self.parts[one.component].servers[server.name]:
@@ -335,7 +335,7 @@ class HostsTarget(FileTarget):
                     yield one.address if isinstance(server, Container) else server.host.hostname()
 
     def _header_secret(self, key: str, source: str) -> str:
-        return accounts.of_any(key, source, [server for _, server in self.servers.values()])
+        return accounts.read_secret_of_any_server(key, source, [server for _, server in self.servers.values()])
 
     def _refusal(self, fault: str) -> str:
         """Return why one of the products' servers does not allow a basic fault; empty if all do."""
@@ -360,7 +360,8 @@ class HostsTarget(FileTarget):
                 if not alone:
                     server.check_process_cut(networks[name]["tool"])
         self._ask_each_server(
-            lambda name: reach.check_possible(self.servers[name].server, networks[name]), self._product_servers
+            lambda name: reach.check_partition_possible(self.servers[name].server, networks[name]),
+            self._product_servers,
         )
         return networks
 

@@ -11,19 +11,19 @@ import shlex
 from collections.abc import Iterator
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.hosts.shell import Shell, assigned
+from chaosblink.platforms.hosts.shell import Shell, shell_assignments
 
-OF_THE_TIMER = ("setsid", "sleep", "awk")
+TIMER_PROGRAMS = ("setsid", "sleep", "awk")
 """The programs that the timer's script needs."""
 WRAPPERS = {"env": "uC", "nohup": "", "setsid": "", "nice": "n", "sudo": "ugD", "runuser": "ugG"}
 """Programs that run the rest of their words, each with the letters of its options that take a value."""
-OWN_SEARCH = re.compile(r"PATH=.*|-[a-zA-Z]*[ilscCDS][a-zA-Z]*|--(login|command|chdir|shell)\b.*")
+CHANGES_SEARCH_PATH = re.compile(r"PATH=.*|-[a-zA-Z]*[ilscCDS][a-zA-Z]*|--(login|command|chdir|shell)\b.*")
 """After a word such as `PATH=...`, `-i` or `--login`, we cannot foresee where a wrapper looks for the program."""
 
 
-def check(shell: Shell, commands: dict[str, str]) -> None:
+def check_undo_possible(shell: Shell, commands: dict[str, str]) -> None:
     """Raise PlatformError unless the timer would work, and these commands, by their key in the file, would be found."""
-    missing = shell.run(f"for each in {' '.join(OF_THE_TIMER)}; do has $each || echo $each; done").split()
+    missing = shell.run(f"for each in {' '.join(TIMER_PROGRAMS)}; do has $each || echo $each; done").split()
     if missing:
         raise PlatformError(f"{shell.host} has no {missing[0]}, which the timer that undoes a fault needs; install it")
     if not shell.succeeds("[ -w /tmp ]"):
@@ -32,13 +32,13 @@ def check(shell: Shell, commands: dict[str, str]) -> None:
         why = "KillUserProcesses would end the timer and a restarted server with the ssh login"
         raise PlatformError(f"on {shell.host}, {why}: add `sudo: true`, or run `loginctl enable-linger` there")
     for key, command in commands.items():
-        for program in programs(shlex.split(command)):
-            if why := shell.run(f'{assigned(program=program)}inside why_not_run "$program"'):
+        for program in programs_run_by(shlex.split(command)):
+            if why := shell.run(f'{shell_assignments(program=program)}inside why_not_run "$program"'):
                 remedy = "write its full path, because no login script runs" if "/" not in program else "correct that"
                 raise PlatformError(f"the `{key}` command would fail on {shell.host}: {program} {why}; {remedy}")
 
 
-def programs(words: list[str]) -> Iterator[str]:
+def programs_run_by(words: list[str]) -> Iterator[str]:
     """Yield a command's program and, if that is a wrapper such as `sudo`, the program that it certainly runs.
 
     For `sudo -u db nice pg_ctl start`, these are `sudo`, `nice` and `pg_ctl`. If in doubt, it stops.
@@ -48,7 +48,7 @@ def programs(words: list[str]) -> Iterator[str]:
     letters_with_value = ""
     for word in rest:
         if is_after_wrapper:
-            if OWN_SEARCH.fullmatch(word):
+            if CHANGES_SEARCH_PATH.fullmatch(word):
                 return
             if word.startswith("--"):
                 if word != "--" and "=" not in word:

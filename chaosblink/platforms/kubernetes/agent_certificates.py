@@ -15,7 +15,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.manifests import secret
+from chaosblink.platforms.kubernetes.manifests import secret_manifest
 from chaosblink.system.certificates import authority, issue_files
 
 LIFETIME = datetime.timedelta(days=90)
@@ -40,4 +40,4 @@ def as_secrets() -> tuple[list[Json], str]:
     """Return new certificates as Secrets, and a digest for the agents' pod template, so that they restart."""
     agents, runs = issue()
     digest = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
-    return [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)], digest
+    return [secret_manifest(names.AGENT_TLS, agents), secret_manifest(names.RUN_TLS, runs)], digest

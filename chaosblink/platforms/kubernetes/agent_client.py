@@ -26,7 +26,7 @@ SERVER_NAME = "chaosblink-agent"
 PORT = 7443
 CONNECT_S = 3.0
 """Seconds for connecting to an agent."""
-CONTACT_EVERY_S = 3.0
+HEARTBEAT_EVERY_S = 3.0
 """Seconds between two heartbeats."""
 
 
@@ -58,7 +58,7 @@ class Reply:
         return (self.got - self.sent) - (self.replied - self.received)
 
 
-def digest(token: str) -> str:
+def token_sha256(token: str) -> str:
     """Return a token's SHA-256 in hexadecimal; agents never get the token itself in a file."""
     return hashlib.sha256(token.encode()).hexdigest()
 
@@ -105,7 +105,7 @@ class Agent:
 _heartbeats: dict[str, threading.Thread] = {}
 
 
-def keep_contact(agent: Agent) -> None:
+def start_heartbeat(agent: Agent) -> None:
     """Send an agent a heartbeat every 3 s while this process lives.
 
     The process that injects faults does this: when it dies with its run, the agent undoes the faults.
@@ -115,7 +115,7 @@ def keep_contact(agent: Agent) -> None:
         while True:
             with contextlib.suppress(PlatformError):  # a restarting agent undoes all faults on its own
                 agent.ask("contact", {})
-            time.sleep(CONTACT_EVERY_S)
+            time.sleep(HEARTBEAT_EVERY_S)
 
     if agent.node not in _heartbeats:
         _heartbeats[agent.node] = threading.Thread(target=beat, daemon=True)

@@ -11,9 +11,9 @@ from contextlib import suppress
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
-from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
-from chaosblink.platforms.kubernetes.manifests import secret
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
+from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
+from chaosblink.platforms.kubernetes.manifests import secret_manifest
 
 PULL_SECRET = "chaosblink-pull"
 DOCKER_CONFIG = ".dockerconfigjson"
@@ -37,7 +37,7 @@ def nodes_of(agents: Json) -> list[str]:
     return [name for term in terms for field in term.get("matchFields", []) for name in field["values"]]
 
 
-def confine(agents: Json, nodes: set[str]) -> None:
+def confine_to_nodes(agents: Json, nodes: set[str]) -> None:
     """Change the DaemonSet so that the agents run only on these nodes, and with an ordinary priority."""
     # Kubernetes allows only one name in a `matchFields` term, and any one term may match.
     terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in sorted(nodes)]
@@ -45,7 +45,7 @@ def confine(agents: Json, nodes: set[str]) -> None:
     del pod_spec(agents)["priorityClassName"]
 
 
-def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
+def add_pull_secret(api: Api, source: str, objects: list[Json]) -> list[Json]:
     """Let our pods pull their image with a copy of the user's pull secret, whose `source` is NAMESPACE/NAME.
 
     This changes the ServiceAccounts among `objects`, and returns the further objects to apply.
@@ -54,7 +54,7 @@ def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
         raise PlatformError(f"--pull-secret {source!r}: name a Secret as NAMESPACE/NAME")
     try:
         content = api.secret(*source.split("/"))
-    except Missing:
+    except NotFound:
         content = {}
     if DOCKER_CONFIG not in content:
         raise PlatformError(f"--pull-secret: create {source} with `kubectl create secret docker-registry`")
@@ -66,7 +66,9 @@ def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
     }
     for account in (default, *(each for each in objects if each["kind"] == "ServiceAccount")):
         account["imagePullSecrets"] = [{"name": PULL_SECRET}]
-    copy = secret(PULL_SECRET, {DOCKER_CONFIG: content[DOCKER_CONFIG]}) | {"type": "kubernetes.io/dockerconfigjson"}
+    copy = secret_manifest(PULL_SECRET, {DOCKER_CONFIG: content[DOCKER_CONFIG]}) | {
+        "type": "kubernetes.io/dockerconfigjson"
+    }
     return [copy, default]
 
 
@@ -74,7 +76,7 @@ def why_missing(api: Api) -> str:
     """Return why agents are not ready: from their pods, or else from the event that says why there is no pod."""
     pods = api.pods(names.NAMESPACE, names.AGENT_LABEL)
     reasons = [
-        f"{why_not_ready(pod)} (node {pod['spec'].get('nodeName', 'unknown')})" for pod in pods if not ready(pod)
+        f"{why_not_ready(pod)} (node {pod['spec'].get('nodeName', 'unknown')})" for pod in pods if not is_pod_ready(pod)
     ]
     if any("ImagePull" in reason for reason in reasons):
         reasons.append("check the image's name and the pull secret")

@@ -11,14 +11,14 @@ from contextlib import contextmanager
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, names
-from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, Missing
-from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, NotFound
+from chaosblink.platforms.kubernetes.manifests import Applier, render, secret_manifest
 from chaosblink.waiting import Timeout, until, wait_or_fail
 
 Progress = Callable[[str], None]
 AGENTS_WITHIN_S = 180.0
 """Seconds for all agents to pull their image and become ready."""
-KEPT = ("Namespace", "PersistentVolumeClaim")
+KINDS_NEVER_REMOVED = ("Namespace", "PersistentVolumeClaim")
 """The kinds of object that are never removed. They grant no rights, and may hold the results of runs."""
 
 
@@ -29,13 +29,15 @@ def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelle
     """
     installed = render("suite", image="none", certificate="none")  # for a removal, only kinds and names matter
     agents = agent_placement.daemon_set(installed)
-    installed += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
+    installed += [secret_manifest(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
     applier = Applier(api)
     applier.remove([agents])
     wait_or_fail(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
-    applier.remove([each for each in (*installed, *further) if each is not agents and each["kind"] not in KEPT])
+    applier.remove(
+        [each for each in (*installed, *further) if each is not agents and each["kind"] not in KINDS_NEVER_REMOVED]
+    )
     for namespace in labelled:
-        label(api, namespace, None)
+        set_chaos_label(api, namespace, None)
     progress(f"chaos is not allowed in cluster {api.cluster} any more")
 
 
@@ -60,8 +62,8 @@ def until_agents_are_ready(api: Api) -> None:
 @contextmanager
 def all_or_nothing(api: Api, objects: list[Json], namespaces: Iterable[str]) -> Iterator[None]:
     """If the block fails or is interrupted, restore these objects and the label of these namespaces."""
-    before = [(each, existing(api, each)) for each in objects if each["kind"] not in KEPT]
-    unlabelled = [name for name in namespaces if not _allows(api, name)]
+    before = [(each, get_if_exists(api, each)) for each in objects if each["kind"] not in KINDS_NEVER_REMOVED]
+    unlabelled = [name for name in namespaces if not _has_chaos_label(api, name)]
     try:
         yield
     except (PlatformError, KeyboardInterrupt) as error:
@@ -73,28 +75,28 @@ def all_or_nothing(api: Api, objects: list[Json], namespaces: Iterable[str]) -> 
         raise PlatformError(f"{str(error) or 'interrupted'}; {outcome}") from None
 
 
-def existing(api: Api, manifest: Json) -> Json | None:
+def get_if_exists(api: Api, manifest: Json) -> Json | None:
     """Return an object as the cluster has it, or None."""
     try:
         return api.ask(f"get {manifest['kind']} {manifest['metadata']['name']}", api.path_of(manifest))
-    except Missing:
+    except NotFound:
         return None
 
 
-def label(api: Api, namespace: str, value: str | None) -> None:
+def set_chaos_label(api: Api, namespace: str, value: str | None) -> None:
     """Set the label that allows chaos, or remove it with None. Missing if it cannot be set for lack of a namespace."""
-    body = {"metadata": {"labels": {names.LABEL: value}}}
+    body = {"metadata": {"labels": {names.CHAOS_LABEL: value}}}
     try:
         api.ask(f"label namespace {namespace}", f"{CORE}/namespaces/{namespace}", "PATCH", body)
-    except Missing:
+    except NotFound:
         if value is not None:
             raise
 
 
-def _allows(api: Api, namespace: str) -> bool:
+def _has_chaos_label(api: Api, namespace: str) -> bool:
     try:
-        return bool((api.namespace(namespace)["metadata"].get("labels") or {}).get(names.LABEL) == names.ALLOWED)
-    except Missing:
+        return bool((api.namespace(namespace)["metadata"].get("labels") or {}).get(names.CHAOS_LABEL) == names.ALLOWED)
+    except NotFound:
         return False
 
 
@@ -107,9 +109,9 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
     restored = True
     for name in unlabelled:
         try:
-            label(api, name, value=None)
+            set_chaos_label(api, name, value=None)
         except PlatformError:
-            if _may_still_allow(api, name):
+            if _may_have_chaos_label(api, name):
                 restored = False
     for manifest, earlier in reversed(before):
         try:
@@ -118,16 +120,16 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
                 identity = {key: manifest[key] for key in ("apiVersion", "kind", "metadata")}
                 our_fields = (manifest.keys() & earlier.keys()) - {"metadata"}
                 applier.apply([identity | {key: earlier[key] for key in our_fields}])
-            elif existing(api, manifest):
+            elif get_if_exists(api, manifest):
                 applier.remove([manifest])
         except PlatformError:
             restored = False
     return restored
 
 
-def _may_still_allow(api: Api, namespace: str) -> bool:
+def _may_have_chaos_label(api: Api, namespace: str) -> bool:
     """Return whether a namespace may have the label that we could not remove. Often we could not set it either."""
     try:
-        return _allows(api, namespace)
+        return _has_chaos_label(api, namespace)
     except PlatformError:
         return True

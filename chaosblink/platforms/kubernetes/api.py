@@ -23,7 +23,7 @@ from urllib3.util import create_urllib3_context
 from websocket import WebSocketException
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.interface import CONTEXT, TARGET
+from chaosblink.platforms.interface import CONTEXT_VARIABLE, TARGET_VARIABLE
 from chaosblink.platforms.kubernetes import kubeconfig, names
 
 PATIENCE = (3.0, 15.0)
@@ -32,7 +32,7 @@ WATCH_S = 10
 """Seconds that one watch lasts. If the API dies without closing it, a change may be noticed this much later."""
 CONNECTIONS = 32
 """The size of the connection pool. Each watch occupies one connection."""
-SILENT_S = 3600.0
+LOG_TIMEOUT_S = 3600.0
 """Seconds for which a followed log may be silent."""
 THROTTLED_S = 60.0
 """How long a request is repeated while the API answers 429 with Retry-After."""
@@ -40,23 +40,23 @@ CORE = "/api/v1"
 APPS = "/apis/apps/v1"
 WORKLOADS = {"StatefulSet": "statefulsets", "Deployment": "deployments"}
 """Kinds of workloads and their names in paths."""
-MERGE = "application/strategic-merge-patch+json"
-APPLY = "application/apply-patch+yaml"
-REPLACE = "application/merge-patch+json"
+MERGE_PATCH = "application/strategic-merge-patch+json"
+APPLY_PATCH = "application/apply-patch+yaml"
+REPLACE_PATCH = "application/merge-patch+json"
 """Types of PATCH: change the given fields, also become their owner, or replace whole lists."""
 Json = dict[str, Any]
 T = TypeVar("T")
 
 
-class Away(PlatformError):
+class ApiUnavailable(PlatformError):
     """The API is unreachable or temporarily unavailable."""
 
 
-class Later(Away):
+class RetryLater(ApiUnavailable):
     """The API asks to retry later: too many requests, or a disruption budget that forbids an eviction now."""
 
 
-class Throttled(Later):
+class Throttled(RetryLater):
     """The API has too many requests, and says after how many seconds to repeat this one."""
 
     def __init__(self, message: str, after_s: float) -> None:
@@ -64,7 +64,7 @@ class Throttled(Later):
         self.after_s = after_s
 
 
-class Missing(PlatformError):
+class NotFound(PlatformError):
     """The API has no such object."""
 
 
@@ -72,7 +72,14 @@ class Conflict(PlatformError):
     """Another client has created or changed the object in the meantime."""
 
 
-FAILURES = (urllib3.exceptions.HTTPError, WebSocketException, config.ConfigException, OSError, ValueError, TypeError)
+CLIENT_ERRORS = (
+    urllib3.exceptions.HTTPError,
+    WebSocketException,
+    config.ConfigException,
+    OSError,
+    ValueError,
+    TypeError,
+)
 """Exceptions of the client for broken connections, tokens that cannot be renewed, and invalid answers.
 
 The last two come from client code that reads an answer that never arrived.
@@ -80,12 +87,12 @@ The last two come from client code that reads an answer that never arrived.
 
 
 @contextmanager
-def connection(what_fails: str) -> Iterator[None]:
+def translating_errors(what_fails: str) -> Iterator[None]:
     """Convert the client's exceptions to Away with one line."""
     try:
         yield
-    except FAILURES as error:
-        raise Away(f"{what_fails}: {_first_line(error)}") from None
+    except CLIENT_ERRORS as error:
+        raise ApiUnavailable(f"{what_fails}: {_first_line(error)}") from None
 
 
 OTHER_PLACES = (
@@ -108,7 +115,7 @@ class Api:
         self._kinds: dict[str, dict[str, Json]] = {}
         """A cache of the API's discovery: by the path of an API group, the resource of each kind."""
         if configuration.verify_ssl and configuration.ssl_ca_cert:
-            with connection(f"the certificates for cluster {cluster} cannot be used"):
+            with translating_errors(f"the certificates for cluster {cluster} cannot be used"):
                 _accept_old_cas(self.client.rest_client.pool_manager.connection_pool_kw)
 
     def credentials(self) -> dict[str, str]:
@@ -117,22 +124,30 @@ class Api:
         return {"authorization": str(bearer["value"])} if bearer else {}
 
     def ask(
-        self, what: str, path: str, method: str = "GET", body: Json | None = None, patch: str = MERGE, **query: Any
+        self,
+        what: str,
+        path: str,
+        method: str = "GET",
+        body: Json | None = None,
+        patch: str = MERGE_PATCH,
+        **query: Any,
     ) -> Json:
         """Return the JSON answer; `what` completes "no permission to ...", `query` is for the URL (labelSelector)."""
         content = "" if body is None else json.dumps(body)
         content_type = patch if method == "PATCH" else "application/json"
         _, answer_s = PATIENCE
-        answer = self.patiently(lambda: self._request(what, path, query, answer_s, method, content_type, content))
-        with connection(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
+        answer = self.retry_while_throttled(
+            lambda: self._request(what, path, query, answer_s, method, content_type, content)
+        )
+        with translating_errors(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
             return dict(json.loads(answer.data))
 
-    def stays(self, what: str, path: str, version: str) -> bool:
+    def stays_unchanged(self, what: str, path: str, version: str) -> bool:
         """Watch a list from this resource version, and return whether it stays unchanged for WATCH_S."""
         query = {"watch": "true", "resourceVersion": version, "timeoutSeconds": WATCH_S}
         began = time.monotonic()
-        answer = self.patiently(lambda: self._request(what, path, query, within=WATCH_S + 2))
-        with connection(f"cluster {self.cluster} broke off a watch"):
+        answer = self.retry_while_throttled(lambda: self._request(what, path, query, within=WATCH_S + 2))
+        with translating_errors(f"cluster {self.cluster} broke off a watch"):
             changed = any(answer.stream(1))
         if changed:
             answer.close()
@@ -151,12 +166,12 @@ class Api:
             # A name with a slash is a subresource, such as `pods/log`.
             self._kinds[root] = {each["kind"]: each for each in served if "/" not in each["name"]}
         if kind not in self._kinds[root]:
-            raise Missing(f"cluster {self.cluster} has no kind {kind} of {version}")
+            raise NotFound(f"cluster {self.cluster} has no kind {kind} of {version}")
         resource = self._kinds[root][kind]
         scope = f"/namespaces/{metadata.get('namespace', 'default')}" if resource["namespaced"] else ""
         return f"{root}{scope}/{resource['name']}/{metadata['name']}"
 
-    def patiently(self, request: Callable[[], T]) -> T:
+    def retry_while_throttled(self, request: Callable[[], T]) -> T:
         """Repeat a request for as long as the API throttles it. The API has not acted on such a request."""
         return tenacity.Retrying(
             retry=tenacity.retry_if_exception_type(Throttled),
@@ -176,7 +191,7 @@ class Api:
         body: str = "",
     ) -> urllib3.BaseHTTPResponse:
         """Send one request, and return the answer before its body is read; PlatformError unless it succeeds."""
-        with connection(f"cluster {self.cluster} cannot be reached"):
+        with translating_errors(f"cluster {self.cluster} cannot be reached"):
             answer: urllib3.BaseHTTPResponse = self.client.rest_client.pool_manager.request(
                 method,
                 self.configuration.host + (f"{path}?{urlencode(query)}" if query else path),
@@ -185,10 +200,12 @@ class Api:
                 timeout=urllib3.Timeout(connect=PATIENCE[0], read=within),
                 preload_content=False,
             )
-            if answer.status == 429 and (after_s := retry_after(answer.headers.get("Retry-After"))):
+            if answer.status == 429 and (after_s := parse_retry_after(answer.headers.get("Retry-After"))):
                 raise Throttled(f"cluster {self.cluster} would not {what} now: {_message_of(answer)}", after_s)
             if "html" in answer.headers.get("Content-Type", ""):
-                raise Away(f"cluster {self.cluster} did not {what}: it answered with a web page, probably from a proxy")
+                raise ApiUnavailable(
+                    f"cluster {self.cluster} did not {what}: it answered with a web page, probably from a proxy"
+                )
             if answer.status >= 300:
                 raise self._refusal(what, answer.status, _message_of(answer))
         return answer
@@ -220,33 +237,35 @@ class Api:
         kind = path.rpartition("/")[2]
         try:
             self.ask(f"update {name} among {kind}", f"{path}/{name}", "PATCH", body)
-        except Missing:
+        except NotFound:
             self.ask(f"create {name} among {kind}", path, "POST", body)
 
     def is_openshift(self) -> bool:
         """Return whether pods also need a security context constraint."""
         try:
             return bool(self.ask("list OpenShift's kinds", "/apis/security.openshift.io/v1").get("resources"))
-        except Missing:
+        except NotFound:
             return False
 
     def uid(self) -> str:
         """Return the cluster's unique id: the UID of its namespace kube-system."""
         return str(self.namespace("kube-system")["metadata"]["uid"])
 
-    def lines(self, namespace: str, pod: str, container: str, **query: Any) -> Iterator[str]:
+    def log_lines(self, namespace: str, pod: str, container: str, **query: Any) -> Iterator[str]:
         """Yield the lines of a container's log; with follow="true" until the container ends."""
         what = f"read the log of {namespace}/{pod}"
         path = f"{CORE}/namespaces/{namespace}/pods/{pod}/log"
-        answer = self.patiently(lambda: self._request(what, path, {"container": container, **query}, SILENT_S))
-        with connection(f"the log of {pod} broke off"):
+        answer = self.retry_while_throttled(
+            lambda: self._request(what, path, {"container": container, **query}, LOG_TIMEOUT_S)
+        )
+        with translating_errors(f"the log of {pod} broke off"):
             for line in answer:
                 yield line.removesuffix(b"\n").decode(errors="replace")
 
     def _refusal(self, what: str, status: int, message: str) -> PlatformError:
         """Return the exception for an HTTP status."""
         if status == 404:
-            return Missing(f"cluster {self.cluster}: nothing found when trying to {what}")
+            return NotFound(f"cluster {self.cluster}: nothing found when trying to {what}")
         if status == 409:
             return Conflict(f"cluster {self.cluster}: conflict when trying to {what}")
         if status == 401:
@@ -255,13 +274,13 @@ class Api:
         if status == 403:
             return PlatformError(f"cluster {self.cluster}: no permission to {what} ({message})")
         if status == 429:
-            return Later(f"cluster {self.cluster} would not {what} now: {message}")
+            return RetryLater(f"cluster {self.cluster} would not {what} now: {message}")
         if status in (500, 502, 503, 504):
-            return Away(f"cluster {self.cluster} could not {what}: {status} {message}")
+            return ApiUnavailable(f"cluster {self.cluster} could not {what}: {status} {message}")
         return PlatformError(f"cluster {self.cluster} would not {what}: {status} {message}")
 
 
-def retry_after(header: str | None) -> float | None:
+def parse_retry_after(header: str | None) -> float | None:
     """Return the seconds that a Retry-After header asks for, as a number or a date; None without a valid one."""
     try:
         return max(urllib3.Retry().parse_retry_after(header or ""), 0.1)
@@ -303,14 +322,14 @@ def connect(name: str) -> Api:
     PlatformError if none was selected, if it does not exist, or if this pod is in another cluster.
     """
     if names.in_pod():
-        api = of_this_pod()
-        if api.uid() != os.environ[names.CLUSTER]:
-            raise PlatformError(f"this pod's cluster is not the one that was named ({names.CLUSTER})")
+        api = api_for_this_pod()
+        if api.uid() != os.environ[names.CLUSTER_UID_VARIABLE]:
+            raise PlatformError(f"this pod's cluster is not the one that was named ({names.CLUSTER_UID_VARIABLE})")
         return api
-    return of_context(context_of(name))
+    return api_for_context(selected_context(name))
 
 
-def of_this_pod() -> Api:
+def api_for_this_pod() -> Api:
     """Return this pod's cluster, accessed with the pod's own account; PlatformError outside a pod."""
     configuration = client.Configuration()
     try:
@@ -320,7 +339,7 @@ def of_this_pod() -> Api:
     return Api(configuration, "of this pod")
 
 
-def of_context(context: str) -> Api:
+def api_for_context(context: str) -> Api:
     """Return the cluster of a context of the kubeconfig; PlatformError if there is no such context."""
     configuration = client.Configuration()
     try:
@@ -330,10 +349,10 @@ def of_context(context: str) -> Api:
     return Api(configuration, context)
 
 
-def context_of(name: str) -> str:
-    """Return the selected context: CONTEXT, or `kind-<name>` for a kind cluster; PlatformError without either."""
-    chosen = os.environ.get(CONTEXT, "")
-    if not chosen and os.environ.get(TARGET) == "kind":
+def selected_context(name: str) -> str:
+    """Return the context in CONTEXT_VARIABLE, or `kind-<name>` for a kind cluster; PlatformError without either."""
+    chosen = os.environ.get(CONTEXT_VARIABLE, "")
+    if not chosen and os.environ.get(TARGET_VARIABLE) == "kind":
         chosen = f"kind-{name}"
     if not chosen:
         raise PlatformError(f"a cluster is touched only if it is named: --context NAME; {_list_contexts()}")

@@ -6,17 +6,17 @@ import datetime
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Json, Later, Missing
+from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Json, NotFound, RetryLater
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 """The annotation that `kubectl rollout restart` sets; controllers see a changed template and replace the pods."""
 
 
-def pod(api: Api, namespace: str, name: str) -> Json | None:
+def get_pod(api: Api, namespace: str, name: str) -> Json | None:
     """Return the current pod; None if there is none with this name."""
     try:
         return api.pod(namespace, name)
-    except Missing:
+    except NotFound:
         return None
 
 
@@ -42,17 +42,17 @@ def evict(api: Api, namespace: str, name: str, uid: str) -> bool:
     try:
         path = f"{CORE}/namespaces/{namespace}/pods/{name}/eviction"
         api.ask(f"evict pod {namespace}/{name}", path, "POST", body)
-    except Later:
+    except RetryLater:
         return False
     return True
 
 
-def node(api: Api, name: str) -> Json:
+def get_node(api: Api, name: str) -> Json:
     """Return the current state of a node."""
     return api.ask(f"get node {name}", f"{CORE}/nodes/{name}")
 
 
-def cordoned(node: Json) -> bool:
+def is_cordoned(node: Json) -> bool:
     """Return whether a node accepts no new pods."""
     return bool(node["spec"].get("unschedulable"))
 
@@ -68,29 +68,29 @@ def is_control_plane(node: Json) -> bool:
     return "node-role.kubernetes.io/control-plane" in node["metadata"].get("labels", {})
 
 
-def set_aside(node: Json) -> bool:
+def is_reserved_for_suite(node: Json) -> bool:
     """Return whether the user has reserved the node for our own test pods; no fault ever affects it."""
-    return bool(node["metadata"].get("labels", {}).get(names.SUITE_NODE) == "true")
+    return bool(node["metadata"].get("labels", {}).get(names.SUITE_NODE_LABEL) == "true")
 
 
-def nodes_by_use(api: Api) -> tuple[list[str], list[str]]:
+def reserved_and_other_nodes(api: Api) -> tuple[list[str], list[str]]:
     """Return the names of the suite's nodes and of all others; PlatformError if none is reserved for the suite."""
     nodes = sorted(api.ask("list nodes", f"{CORE}/nodes")["items"], key=lambda node: str(node["metadata"]["name"]))
-    suites = [node["metadata"]["name"] for node in nodes if set_aside(node)]
+    suites = [node["metadata"]["name"] for node in nodes if is_reserved_for_suite(node)]
     if not suites:
         raise PlatformError(
             f"no node of cluster {api.cluster} is reserved for the suite: "
-            f"kubectl --context {api.cluster} label node NAME {names.SUITE_NODE}=true"
+            f"kubectl --context {api.cluster} label node NAME {names.SUITE_NODE_LABEL}=true"
         )
-    return suites, [node["metadata"]["name"] for node in nodes if not set_aside(node)]
+    return suites, [node["metadata"]["name"] for node in nodes if not is_reserved_for_suite(node)]
 
 
-def workload(api: Api, kind: str, namespace: str, name: str) -> Json:
+def get_workload(api: Api, kind: str, namespace: str, name: str) -> Json:
     """Return the current state of a StatefulSet or Deployment."""
     return api.ask(f"get {kind} {namespace}/{name}", f"{APPS}/namespaces/{namespace}/{WORKLOADS[kind]}/{name}")
 
 
-def restart(api: Api, kind: str, namespace: str, name: str) -> None:
+def restart_workload(api: Api, kind: str, namespace: str, name: str) -> None:
     """Make the workload's controller replace all pods in its usual order."""
     now = datetime.datetime.now(datetime.UTC).isoformat()
     body = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: now}}}}}

@@ -13,17 +13,22 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import path_keys
 from chaosblink.platforms.file.place_keys import AFTER_START, files_in_pod
 from chaosblink.platforms.file.platform_file import Parts
-from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
-from chaosblink.platforms.kubernetes.allowing import all_or_nothing, existing, label, until_agents_are_ready
-from chaosblink.platforms.kubernetes.api import Api, Json, Missing
-from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, file_objects, names
+from chaosblink.platforms.kubernetes.allowing import (
+    all_or_nothing,
+    get_if_exists,
+    set_chaos_label,
+    until_agents_are_ready,
+)
+from chaosblink.platforms.kubernetes.api import Api, Json, NotFound
+from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 from chaosblink.platforms.kubernetes.manifests import Applier, render
 from chaosblink.recording import traits
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ROLE = "chaosblink-described-run"
 """The name of the role that runs get in each namespace of the platform."""
-ALSO = "chaosblink.io/also"
+ALSO_ANNOTATION = "chaosblink.io/also"
 """The role's annotation with the values of `allow --also`."""
 
 
@@ -35,8 +40,8 @@ def _used_objects(parts: Parts) -> dict[str, dict[str, list[str]]]:
         for resource, used_names in {"secrets": part.secrets, "services": services}.items():
             for name in filter(None, used_names):
                 by_namespace[part.namespace].setdefault(resource, []).append(name)
-    for source in path_keys.sources(parts.paths):  # the secrets in requests to the user's application
-        namespace, name, _ = path_keys.in_secret(source, parts.namespaces[0])
+    for source in path_keys.secret_sources(parts.paths):  # the secrets in requests to the user's application
+        namespace, name, _ = path_keys.parse_cluster_source(source, parts.namespaces[0])
         by_namespace[namespace].setdefault("secrets", []).append(name)
     return by_namespace
 
@@ -46,13 +51,13 @@ def _namespaces_with_exec(parts: Parts) -> list[str]:
     return [part.namespace for part in parts.values() if AFTER_START in part.written or files_in_pod(part.written)]
 
 
-def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tuple[str, ...] = ()) -> list[Json]:
+def needed_objects(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tuple[str, ...] = ()) -> list[Json]:
     """Return the objects that allow chaos; PlatformError if the file does not fit the cluster. Changes nothing.
 
     `also` names the rights beyond those for the agents' faults.
     """
-    described.check(api, parts)
-    _reserved, drainable_nodes = nodes_by_use(api)  # also checks that a node is reserved for our own pods
+    file_objects.check_objects_exist(api, parts)
+    _reserved, drainable_nodes = reserved_and_other_nodes(api)  # also checks that a node is reserved for our own pods
     if "drain" not in also:
         drainable_nodes = []
     elif not drainable_nodes:
@@ -60,7 +65,7 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
     tls, certificate = agent_certificates.as_secrets()
     namespace, *suite = render("suite", image=image, certificate=certificate, openshift=api.is_openshift())
     in_our_namespace = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
-    for_pulling = agent_placement.pulling(api, pull_secret, in_our_namespace) if pull_secret else []
+    for_pulling = agent_placement.add_pull_secret(api, pull_secret, in_our_namespace) if pull_secret else []
     _place_agents(api, parts, agent_placement.daemon_set(in_our_namespace))
     if drainable_nodes:  # add the admission policy that lets a run change nothing of a node but its cordon
         in_our_namespace += [each for each in suite if each["metadata"]["name"] == "chaosblink-run-nodes"]
@@ -78,28 +83,29 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
 
 def _place_agents(api: Api, parts: Parts, agents: Json) -> None:
     """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
-    nodes = {member.instance.node for part in parts.values() for member in described.members(api, part)}
-    earlier = existing(api, agents)
+    nodes = {member.instance.node for part in parts.values() for member in file_objects.selected_members(api, part)}
+    earlier = get_if_exists(api, agents)
     if earlier is None:
-        agent_placement.confine(agents, nodes)
+        agent_placement.confine_to_nodes(agents, nodes)
     elif earlier_nodes := agent_placement.nodes_of(earlier):
-        agent_placement.confine(agents, nodes | set(earlier_nodes))
+        agent_placement.confine_to_nodes(agents, nodes | set(earlier_nodes))
     elif not earlier.get("status", {}).get("numberReady"):  # they were meant for all nodes, but none runs
-        agent_placement.confine(agents, nodes)
+        agent_placement.confine_to_nodes(agents, nodes)
     elif "priorityClassName" not in agent_placement.pod_spec(earlier):  # they stay on all nodes, with their priority
         del agent_placement.pod_spec(agents)["priorityClassName"]
 
 
-def _namespaces(objects: list[Json]) -> list[str]:
+def _platform_namespaces(objects: list[Json]) -> list[str]:
     """Return the platform's namespaces: those in which the objects give runs a role."""
     return [one["metadata"]["namespace"] for one in objects if (one["kind"], one["metadata"]["name"]) == ("Role", ROLE)]
 
 
-def listed(objects: list[Json]) -> Iterator[str]:
+def describe_rights(objects: list[Json]) -> Iterator[str]:
     """Yield every right that the objects grant, one per line."""
     nodes = ", ".join(agent_placement.nodes_of(agent_placement.daemon_set(objects))) or "every node"
     yield f"An agent on {nodes}, in the namespace {names.NAMESPACE}, is privileged: it equals root there."
-    yield f"It may break any pod in {', '.join(_namespaces(objects))} (label {names.LABEL}={names.ALLOWED})."
+    namespaces = ", ".join(_platform_namespaces(objects))
+    yield f"It may break any pod in {namespaces} (label {names.CHAOS_LABEL}={names.ALLOWED})."
     if any(each["metadata"]["name"] == agent_placement.PULL_SECRET for each in objects):
         yield f"The pull secret is copied to {names.NAMESPACE}/{agent_placement.PULL_SECRET}."
     for account in ("run", "agent"):
@@ -112,14 +118,14 @@ def listed(objects: list[Json]) -> Iterator[str]:
 
 def grant(api: Api, objects: list[Json]) -> None:
     """Create the objects, label the platform's namespaces and wait for the agents; undo it all if a step fails."""
-    with all_or_nothing(api, objects, _namespaces(objects)):
+    with all_or_nothing(api, objects, _platform_namespaces(objects)):
         Applier(api).apply(objects)
-        for namespace in _namespaces(objects):
-            label(api, namespace, names.ALLOWED)
+        for namespace in _platform_namespaces(objects):
+            set_chaos_label(api, namespace, names.ALLOWED)
         until_agents_are_ready(api)
 
 
-def guard(api: Api, parts: Parts, options: str) -> list[str]:
+def require_allowed(api: Api, parts: Parts, options: str) -> list[str]:
     """Return the values of `--also` that hold in all the file's namespaces; PlatformError unless chaos is allowed.
 
     `options` are the user's command-line options for the cluster and the file, which the error message repeats.
@@ -127,12 +133,12 @@ def guard(api: Api, parts: Parts, options: str) -> list[str]:
     also = set(traits.rights().values())
     for namespace, named in _used_objects(parts).items():
         try:
-            allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.LABEL) == names.ALLOWED
+            allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.CHAOS_LABEL) == names.ALLOWED
             role = api.ask(f"get role {ROLE}", f"{RBAC}/namespaces/{namespace}/roles/{ROLE}")
-        except Missing:
+        except NotFound:
             allowed = False
             role = {"rules": []}
-        also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO, "").split())
+        also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO_ANNOTATION, "").split())
         granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
         lacks_exec = namespace in _namespaces_with_exec(parts) and "pods/exec" not in granted
         lacks_objects = any(set(wanted) - set(granted.get(resource, [])) for resource, wanted in named.items())
@@ -148,10 +154,10 @@ def revoke(api: Api) -> None:
     """Remove the roles and labels of every platform file; do nothing if none was allowed."""
     try:
         api.ask(f"get clusterrole {ROLE}", f"{RBAC}/clusterroles/{ROLE}")
-    except Missing:
+    except NotFound:
         return
     roles = api.ask("list roles", f"{RBAC}/roles", fieldSelector=f"metadata.name={ROLE}")["items"]
     named: Json = {role["metadata"]["namespace"]: {} for role in roles}
     for namespace in named:
-        label(api, namespace, value=None)
+        set_chaos_label(api, namespace, value=None)
     Applier(api).remove(render("described", named=named, also=[], nodes=[]))

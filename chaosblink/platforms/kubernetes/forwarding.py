@@ -27,7 +27,7 @@ RELAY = 'exec 3<>"/dev/tcp/$0/$1" || exit; cat <&0 >&3 & cat <&3 & wait -n; kill
 
 It waits for its children, because a PostgreSQL with pid 1 takes the death of an orphan for a crash.
 """
-ON_CALL = f"echo; read -t 60 || exit 0; {RELAY}"
+WAITING_RELAY = f"echo; read -t 60 || exit 0; {RELAY}"
 """A relay that says when it has started, and connects when it gets a line."""
 SPARE_RELAYS = 3
 """Relays for each pod that start in advance. On a busy node, a start takes longer than a client's timeout."""
@@ -49,10 +49,10 @@ class Tunnel:
         self._headers = api.credentials() | PROTOCOL
         self._idle_s = idle_s or IDLE_S
         self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
-        command = ["bash", "-c", ON_CALL, member.instance.address, port]
+        command = ["bash", "-c", WAITING_RELAY, member.instance.address, port]
         self._ways: dict[str, dict[str, Any]] = {
             "portforward": {"ports": port},
-            "exec": {"container": member.box, "command": command, "stdin": "true", "stdout": "true"},
+            "exec": {"container": member.container_name, "command": command, "stdin": "true", "stdout": "true"},
         }
         """The query parameters of each way that may work, in the order in which they are tried."""
         self.working = ""

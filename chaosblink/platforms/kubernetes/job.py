@@ -18,10 +18,10 @@ from typing import Any
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPS, Api, Away, Json, Missing
+from chaosblink.platforms.kubernetes.api import APPS, Api, ApiUnavailable, Json, NotFound
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import why_not_ready
-from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.kubernetes.manifests import Applier, render, secret_manifest
 from chaosblink.system import plugins, subject
 from chaosblink.system.environment import DESCRIPTION, SUMMARY_FOLLOWS
 from chaosblink.system.interrupts import undisturbed
@@ -33,10 +33,10 @@ STARTED_WITHIN_S = 300.0
 ENDED_WITHIN_S = 120.0
 """Seconds for the pod to end, after its log has ended or its Job was removed."""
 _RESUME_AFTER_S = 0.2
-Say = Callable[[str], None]
-FILES = names.MOUNTED / "values"
+ShowLine = Callable[[str], None]
+USER_FILES_FOLDER = names.MOUNTED / "values"
 """The folder in the pod that has the platform file and the user's other files."""
-LARGEST = 900_000
+MAX_FILES_BYTES = 900_000
 """Bytes of all files together; a Secret holds 1 MiB."""
 
 
@@ -69,13 +69,13 @@ class Job:
         self.image = image
         self._applier.apply(objects)
 
-    def run(self, say: Say) -> int:
+    def run(self, say: ShowLine) -> int:
         """Pass each log line to `say`, and return the exit code; PlatformError if the command cannot start."""
         self._until_started()
         self._follow(say)
         return self._exit_code()
 
-    def run_and_remove(self, say: Say) -> int:
+    def run_and_remove(self, say: ShowLine) -> int:
         """Run like `run`, and remove the Job however that ends."""
         try:
             return self.run(say)
@@ -124,7 +124,7 @@ class Job:
             why = why_not_ready(pod) if pod else f"no pod: is it allowed? {names.allow_command(self._api.cluster)}"
             raise PlatformError(f"the run did not start in cluster {self._api.cluster}: {why}") from None
 
-    def _follow(self, say: Say) -> None:
+    def _follow(self, say: ShowLine) -> None:
         """Pass on the log until its end; after a broken stream, continue after the last line."""
         last_shown = ""
         while True:
@@ -135,14 +135,14 @@ class Job:
                 return
             try:
                 options = {"follow": "true", "timestamps": "true"}
-                for stamped in self._api.lines(names.NAMESPACE, pod["metadata"]["name"], "suite", **options):
+                for stamped in self._api.log_lines(names.NAMESPACE, pod["metadata"]["name"], "suite", **options):
                     stamp, _, line = stamped.partition(" ")
                     if _sortable_time(stamp) > shown_before:
                         last_shown = _sortable_time(stamp)
                         say(line)
-            except Missing:
+            except NotFound:
                 return
-            except Away as error:
+            except ApiUnavailable as error:
                 say(f"(the log stream broke and is resumed: {error})")
             # Wait for the API, which the experiment may have stopped. The list makes even an empty state count as true.
             [state] = wait_or_fail(
@@ -182,17 +182,19 @@ class DescribedJob(Job):
         command: str = "run",
         files: dict[str, bytes] | None = None,
     ) -> None:
-        """`files` appear in the pod's folder `FILES`, by their relative paths."""
+        """`files` appear in the pod's folder `USER_FILES_FOLDER`, by their relative paths."""
         name = f"chaosblink-{command}-{secrets.token_hex(4)}"
         image = agents_image(api)
         files = {"platform": json.dumps(parts.content).encode(), **_plugin_files(parts), **(files or {})}
-        if sum(map(len, files.values())) > LARGEST:
-            raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
-        words = [command, "--platform", str(FILES / "platform"), *arguments]
+        if sum(map(len, files.values())) > MAX_FILES_BYTES:
+            raise PlatformError(
+                f"a run takes at most {MAX_FILES_BYTES // 1000} kB of your files along: name smaller ones"
+            )
+        words = [command, "--platform", str(USER_FILES_FOLDER / "platform"), *arguments]
         # A Secret's keys cannot be paths, so the files are numbered.
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
         pod = pod_variables(api, image, words, options, folder)
-        pod["variables"] = {DESCRIPTION: str(FILES / "platform")}
+        pod["variables"] = {DESCRIPTION: str(USER_FILES_FOLDER / "platform")}
         if os.environ.get(SUMMARY_FOLLOWS):
             pod["variables"][SUMMARY_FOLLOWS] = "1"
         pod["volumes"] = {
@@ -201,7 +203,7 @@ class DescribedJob(Job):
             "values": {"secret": {"secretName": name, "items": items}},
             "tmp": {"emptyDir": {"medium": "Memory"}},
         }
-        contents = secret(name, {str(number): content for number, content in enumerate(files.values())})
+        contents = secret_manifest(name, {str(number): content for number, content in enumerate(files.values())})
         job_objects = render("job", name=name, subject=subject.current(), **pod)
         super().__init__(api, name, image, [contents, *job_objects])
 

@@ -20,12 +20,12 @@ from chaosblink.system import yaml_files
 QUIET_S = 2.0
 """Seconds after which a login program's messages are shown without a terminal, because it may wait for a person."""
 SECTIONS = {"clusters": "cluster", "contexts": "context", "users": "user"}
-USUAL = "~/.kube/config"
+DEFAULT_FILE = "~/.kube/config"
 
 
 def load(context: str, configuration: client.Configuration) -> None:
     """Fill in a context's address and credentials; ConfigException or OSError, or PlatformError if a login fails."""
-    merged = _merged()
+    merged = _merge_files()
     if merged.config is None:
         raise ConfigException("Invalid kube-config file. No configuration found.")
     loader = _Loader(merged.config, active_context=context, config_base_path=None, config_persister=merged.save_changes)
@@ -34,12 +34,12 @@ def load(context: str, configuration: client.Configuration) -> None:
 
 def contexts() -> list[str] | None:
     """Return the names of the contexts, None if there is no kubeconfig; PlatformError if a file cannot be used."""
-    merged = _merged().config
+    merged = _merge_files().config
     return None if merged is None else [each.value["name"] for each in merged.value["contexts"]]
 
 
-def _merged() -> _Merger:
-    return _Merger(kube_config.KUBE_CONFIG_DEFAULT_LOCATION or USUAL)
+def _merge_files() -> _Merger:
+    return _Merger(kube_config.KUBE_CONFIG_DEFAULT_LOCATION or DEFAULT_FILE)
 
 
 class _Merger(kube_config.KubeConfigMerger):
@@ -55,7 +55,9 @@ class _Merger(kube_config.KubeConfigMerger):
             if not isinstance(entries, list) or not all(_is_entry(entry, key) for entry in entries):
                 raise PlatformError(f"the kubeconfig {path} has invalid {section}: try `kubectl config view`")
             for entry in entries:
-                self._merge(section, [{"name": str(entry.get("name", "")), key: _settings(entry.get(key))}], path)
+                self._merge(
+                    section, [{"name": str(entry.get("name", "")), key: _non_empty_settings(entry.get(key))}], path
+                )
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -79,7 +81,7 @@ def _is_entry(entry: Any, key: str) -> bool:
     return isinstance(entry, dict) and isinstance(entry.get(key) or {}, dict)
 
 
-def _settings(entry: dict[str, Any] | None) -> dict[str, Any]:
+def _non_empty_settings(entry: dict[str, Any] | None) -> dict[str, Any]:
     """Return the settings of a cluster, context or user without the empty ones, and with names as text."""
     settings = {key: value for key, value in (entry or {}).items() if value not in (None, "", {}, [])}
     return settings | {key: str(settings[key]) for key in ("cluster", "user") if key in settings}
@@ -135,7 +137,7 @@ def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> di
     except OSError as error:
         hint = " ".join(str(program.get("installHint") or "install it").split())
         raise PlatformError(f"the kubeconfig's login program {name} cannot start ({error.strerror}): {hint}") from None
-    printed, complaint = _output(child)
+    printed, complaint = _wait_for_output(child)
     if child.returncode:
         message = " ".join(complaint.split())[-300:] or f"exit code {child.returncode}"
         raise PlatformError(f"the kubeconfig's login program {name} failed ({message}): log in to your cloud again")
@@ -158,7 +160,7 @@ def _credential_request(program: dict[str, Any], cluster: dict[str, Any]) -> dic
     return {"apiVersion": program.get("apiVersion"), "kind": "ExecCredential", "spec": spec}
 
 
-def _output(child: subprocess.Popen[bytes]) -> tuple[bytes, str]:
+def _wait_for_output(child: subprocess.Popen[bytes]) -> tuple[bytes, str]:
     """Wait for the program, and return its standard output and its messages. While it is slow, show the messages."""
     shown = 0
     try:

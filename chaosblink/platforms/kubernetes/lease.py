@@ -23,20 +23,20 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.agent_client import digest
-from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Conflict, Json, Missing
+from chaosblink.platforms.kubernetes.agent_client import token_sha256
+from chaosblink.platforms.kubernetes.api import CORE, Api, ApiUnavailable, Conflict, Json, NotFound
 from chaosblink.system.state import write_private
 
-HELD_S = 30
+DURATION_S = 30
 """The lease's duration in seconds. It is long enough for one renewal that times out and a second one."""
 RENEWED_EVERY_S = 4.0
 WATCHED_EVERY_S = 1.0
 """Seconds between two looks at another run's lease."""
-LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{names.NAMESPACE}/leases/{names.LEASE}"
+LEASE_PATH = f"/apis/coordination.k8s.io/v1/namespaces/{names.NAMESPACE}/leases/{names.LEASE}"
 
 
 @contextlib.contextmanager
-def held(api: Api, name: str, token: Path) -> Iterator[None]:
+def hold_lease(api: Api, name: str, token: Path) -> Iterator[None]:
     """Hold the cluster's lease and publish this run's token to the agents; `name` is the pod's or the machine's.
 
     PlatformError if another active run holds the lease, which takes some seconds to find out. If the lease is lost,
@@ -58,7 +58,7 @@ def held(api: Api, name: str, token: Path) -> Iterator[None]:
                 withdraw_token(api, token)
                 lease.release()
         except PlatformError as error:
-            print(f"the lease could not be released and expires in {HELD_S} s: {error}", file=sys.stderr)
+            print(f"the lease could not be released and expires in {DURATION_S} s: {error}", file=sys.stderr)
 
 
 def _keep_renewing(lease: Lease, over: threading.Event) -> None:
@@ -91,7 +91,7 @@ class Lease:
             self._write(self.identity)
         except Conflict:
             raise self._held_error(self._read()) from None
-        except Away:  # the API did not answer, but the write may have succeeded
+        except ApiUnavailable:  # the API did not answer, but the write may have succeeded
             if not self.is_ours():
                 raise
 
@@ -115,8 +115,8 @@ class Lease:
     def _read(self) -> str:
         """Return the holder; empty if there is none."""
         try:
-            answer = self._api.ask(f"get lease {names.LEASE}", LEASE)
-        except Missing:
+            answer = self._api.ask(f"get lease {names.LEASE}", LEASE_PATH)
+        except NotFound:
             raise PlatformError(
                 f"cluster {self._api.cluster} has no lease {names.LEASE}: {names.allow_command(self._api.cluster)}"
             ) from None
@@ -125,13 +125,15 @@ class Lease:
     def _write(self, holder: str) -> None:
         """Write the holder; Conflict if the lease has changed since it was last read."""
         now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")  # informative only
-        spec = {"holderIdentity": holder, "leaseDurationSeconds": HELD_S if holder else 1, "renewTime": now}
-        self._remember(self._api.ask(f"update lease {names.LEASE}", LEASE, "PUT", {**self._last_read, "spec": spec}))
+        spec = {"holderIdentity": holder, "leaseDurationSeconds": DURATION_S if holder else 1, "renewTime": now}
+        self._remember(
+            self._api.ask(f"update lease {names.LEASE}", LEASE_PATH, "PUT", {**self._last_read, "spec": spec})
+        )
 
     def _remember(self, answer: Json) -> str:
         """Remember an answer and return its holder; Away if it is not a lease."""
         if "metadata" not in answer:
-            raise Away(f"cluster {self._api.cluster} answered with something that is not a lease")
+            raise ApiUnavailable(f"cluster {self._api.cluster} answered with something that is not a lease")
         self._last_read = {**answer, "spec": answer.get("spec") or {}}
         return self._last_read["spec"].get("holderIdentity") or ""
 
@@ -139,9 +141,10 @@ class Lease:
         """Watch the lease for its duration and return whether the other run renews it."""
         spec = self._last_read["spec"]
         since = time.monotonic()
-        lasts = spec.get("leaseDurationSeconds", HELD_S)
+        lasts = spec.get("leaseDurationSeconds", DURATION_S)
         print(
-            f"{_machine(other)} held the platform last; checking for up to {lasts} s if it still does", file=sys.stderr
+            f"{_pod_or_machine_of(other)} held the platform last; checking for up to {lasts} s if it still does",
+            file=sys.stderr,
         )
         while True:
             time.sleep(WATCHED_EVERY_S)
@@ -154,19 +157,19 @@ class Lease:
 
     def _has_ended(self, holder: str) -> bool:
         """Return whether the holder is a pod that has ended; for other machines this is unknown."""
-        pod = _machine(holder)
+        pod = _pod_or_machine_of(holder)
         try:
             phase = self._api.pod(names.NAMESPACE, pod)["status"].get("phase")
-        except Missing:
+        except NotFound:
             return pod.startswith("chaosblink-")  # one of our pods, which is gone; any other name is a machine's
         return phase in ("Succeeded", "Failed")
 
     def _held_error(self, other: str) -> PlatformError:
-        where = f"cluster {self._api.cluster} ({_machine(other)})"
+        where = f"cluster {self._api.cluster} ({_pod_or_machine_of(other)})"
         return PlatformError(f"another run holds the platform in {where}; wait for it to end")
 
 
-def _machine(identity: str) -> str:
+def _pod_or_machine_of(identity: str) -> str:
     """Return the holder's pod or machine."""
     return identity.partition("_")[0]
 
@@ -175,7 +178,7 @@ def publish_token(api: Api, token_file: Path) -> None:
     """Generate a new token for this run, store it in `token_file` (mode 0600) and send its digest to the agents."""
     token = secrets.token_urlsafe(32)
     write_private(token_file, token.encode())
-    _publish_digest(api, digest(token))
+    _publish_digest(api, token_sha256(token))
 
 
 def withdraw_token(api: Api, token_file: Path) -> None:
@@ -188,7 +191,7 @@ def token_digest(api: Api) -> str:
     """Return the digest of the current run's token; empty if there is no run."""
     try:
         return api.secret(names.NAMESPACE, names.TOKEN).get("digest", b"").decode()
-    except Missing:
+    except NotFound:
         return ""
 
 

@@ -6,12 +6,12 @@ import time
 from dataclasses import dataclass
 
 from chaosblink.instances import Instance
-from chaosblink.platforms.kubernetes.api import Api, Away, Json
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, Json
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 FRESH_S = 0.5
 """Seconds for which a list of pods is reused."""
-AWAY_S = 1.0
+UNAVAILABLE_S = 1.0
 """Additional time in seconds to use the last answer before retrying an unavailable API."""
 
 
@@ -23,7 +23,7 @@ class Member:
     namespace: str
     pod: Json | None
     workload: Json
-    box: str
+    container_name: str
     """Name of the server's container."""
 
     @property
@@ -34,7 +34,7 @@ class Member:
     def container(self) -> Json | None:
         """Status of the server's container; None if there is none yet."""
         statuses = ((self.pod or {}).get("status") or {}).get("containerStatuses") or []
-        return next((each for each in statuses if each["name"] == self.box), None)
+        return next((each for each in statuses if each["name"] == self.container_name), None)
 
 
 class Listing:
@@ -52,11 +52,11 @@ class Listing:
             return known
         try:
             fresh = self._read()
-        except Away:
+        except ApiUnavailable:
             if not known:
                 raise
             # Each timeout takes seconds. Date the old answer ahead, so that the next callers do not wait again.
-            self._members = (time.monotonic() + AWAY_S, known)
+            self._members = (time.monotonic() + UNAVAILABLE_S, known)
             return known
         known = sorted(fresh, key=lambda member: member.instance.name)
         self._members = (time.monotonic(), known)
@@ -68,7 +68,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """A StatefulSet or Deployment; `ready` counts only pods of the newest revision."""
+    """A StatefulSet or Deployment; `is_pod_ready` counts only pods of the newest revision."""
 
     name: str
     namespace: str
@@ -82,7 +82,7 @@ class Workload:
         return self.ready == self.wanted
 
 
-def workload(item: Json) -> Workload:
+def workload_status(item: Json) -> Workload:
     """Return the readiness of a StatefulSet or Deployment from the API's object."""
     metadata = item["metadata"]
     status = item.get("status", {})
@@ -91,23 +91,23 @@ def workload(item: Json) -> Workload:
     return Workload(
         name=metadata["name"],
         namespace=metadata["namespace"],
-        component=metadata["labels"][COMPONENT],
+        component=metadata["labels"][COMPONENT_LABEL],
         wanted=item["spec"].get("replicas", 1),
         ready=ready,
     )
 
 
-def ready(pod: Json) -> bool:
+def is_pod_ready(pod: Json) -> bool:
     """Return whether the pod reports Ready."""
     return any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions") or [])
 
 
 def why_not_ready(pod: Json) -> str:
     """Return one line with the name of a pod and the reason that Kubernetes reports."""
-    return f"{pod['metadata']['name']}: {' '.join(_why(pod['status']).split())[:300]}"
+    return f"{pod['metadata']['name']}: {' '.join(_reason_in(pod['status']).split())[:300]}"
 
 
-def _why(status: Json) -> str:
+def _reason_in(status: Json) -> str:
     containers = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
     for container in containers:
         waiting = container["state"].get("waiting", {})

@@ -10,12 +10,12 @@ from typing import Any
 import jinja2
 
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import APPLY_PATCH, Api, Json, NotFound
 from chaosblink.system import yaml_files
 from chaosblink.system.locations import PLATFORM
 
 MANAGER = "chaosblink"
-NAMES = {
+DEFAULT_VARIABLES = {
     "namespace": names.NAMESPACE,
     "openshift": False,
     "lease": names.LEASE,
@@ -34,17 +34,17 @@ def render(template: str, *folders: Path, **variables: Any) -> list[dict[str, An
         undefined=jinja2.StrictUndefined,
         autoescape=False,
     )
-    text = environment.get_template(f"{template}.yaml.j2").render({**NAMES, **variables})
+    text = environment.get_template(f"{template}.yaml.j2").render({**DEFAULT_VARIABLES, **variables})
     return [each for each in yaml_files.load_all(text) if each]
 
 
-def secret(name: str, content: dict[str, bytes]) -> dict[str, Any]:
+def secret_manifest(name: str, content: dict[str, bytes]) -> dict[str, Any]:
     """Return a Secret in the suite's namespace."""
     data = {key: base64.b64encode(text).decode() for key, text in content.items()}
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": in_suite(name), "data": data}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata_in_suite(name), "data": data}
 
 
-def in_suite(name: str) -> dict[str, str]:
+def metadata_in_suite(name: str) -> dict[str, str]:
     """Return the metadata of an object in the suite's namespace."""
     return {"name": name, "namespace": names.NAMESPACE}
 
@@ -59,11 +59,11 @@ class Applier:
         """Create or update objects by server-side apply; fields that they do not mention stay unchanged."""
         for each in objects:
             what = f"apply {each['kind']} {each['metadata']['name']}"
-            self.api.ask(what, self.api.path_of(each), "PATCH", each, APPLY, fieldManager=MANAGER, force="true")
+            self.api.ask(what, self.api.path_of(each), "PATCH", each, APPLY_PATCH, fieldManager=MANAGER, force="true")
 
     def remove(self, objects: list[Json]) -> None:
         """Delete objects in reverse order; missing ones are no error."""
         for each in reversed(objects):
             what = f"delete {each['kind']} {each['metadata']['name']}"
-            with contextlib.suppress(Missing):
+            with contextlib.suppress(NotFound):
                 self.api.ask(what, self.api.path_of(each), "DELETE", {"propagationPolicy": "Background"})

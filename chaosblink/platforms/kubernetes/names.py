@@ -12,11 +12,11 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.locations import MOUNTED as MOUNTED
 
 NAMESPACE = "chaosblink"
-LABEL = "chaosblink.io/chaos"
+CHAOS_LABEL = "chaosblink.io/chaos"
 ALLOWED = "allowed"
-"""Faults may hit only pods whose namespace has LABEL with this value."""
-COMPONENT = "app.kubernetes.io/component"
-SUITE_NODE = "chaosblink.io/suite"
+"""Faults may hit only pods whose namespace has CHAOS_LABEL with this value."""
+COMPONENT_LABEL = "app.kubernetes.io/component"
+SUITE_NODE_LABEL = "chaosblink.io/suite"
 """The label of the nodes that are reserved for runs, and are never broken."""
 
 RUN_ACCOUNT = "chaosblink-run"
@@ -27,19 +27,19 @@ AGENT_TLS = "chaosblink-agent-tls"
 AGENT_LABEL = "app.kubernetes.io/name=chaosblink-agent"
 VOLUME = "chaosblink-runs"
 
-CLUSTER = "CHAOSBLINK_CLUSTER"
+CLUSTER_UID_VARIABLE = "CHAOSBLINK_CLUSTER"
 """Variable in the suite's pods: UID of the namespace kube-system, which identifies the intended cluster."""
-KEPT = Path("/var/lib/chaosblink")
+VOLUME_PATH = Path("/var/lib/chaosblink")
 """Persistent volume in the suite's pods, with state/ and runs/."""
-WITHOUT_RULES = "without-rules"
+WITHOUT_RULES_FILE = "without-rules"
 """An empty file in values/ that tells a run to give no verdicts on the conformance rules."""
-GRANTED = "granted"
+GRANTED_FILE = "granted"
 """The file beside the platform file in a run's pod that lists the values of `allow --also`."""
 
 
 def in_pod() -> bool:
     """Return whether this process runs in a pod of the suite."""
-    return CLUSTER in os.environ
+    return CLUSTER_UID_VARIABLE in os.environ
 
 
 def allow_command(cluster: str) -> str:
@@ -47,7 +47,7 @@ def allow_command(cluster: str) -> str:
     return f"chaosblink allow --context {cluster}"
 
 
-def mounted(*parts: str) -> Path:
+def mounted_file(*parts: str) -> Path:
     """Return the path of a file mounted into this pod; PlatformError if it is missing."""
     path = MOUNTED.joinpath(*parts)
     if not path.exists():

@@ -16,7 +16,7 @@ from pathlib import Path
 from chaosblink.instances import Instance, Service, Services, raise_if_any
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.kubernetes import described
+from chaosblink.platforms.kubernetes import file_objects
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.forwarding import IDLE_S, LOOPBACK, Tunnel
 
@@ -32,8 +32,8 @@ class _Forwarded(FileTarget):
         self.parts = parts
         self.settings = parts.content
         self._private = private
-        raise_if_any(described.problems_of_parts(api, parts, described.credentials))
-        members = described.Selected(api, parts).members()
+        raise_if_any(file_objects.problems_of_parts(api, parts, file_objects.read_account))
+        members = file_objects.SelectorListing(api, parts).members()
         self._services = self.use_services(self.look_up_services(self._service))
         self.tunnels = [(each, Tunnel(api, each, each.instance.port)) for each in members]
         self._members = {_through_tunnel(tunnel, each.instance): each for each, tunnel in self.tunnels}
@@ -57,7 +57,7 @@ class _Forwarded(FileTarget):
     def _service(self, part: Part) -> Service:
         """Return an entry's account without an address, because clients connect to each pod and not to its Service."""
         host = f"{part.service_name}.{part.namespace}.svc"
-        account = described.credentials(self._api, part)
+        account = file_objects.read_account(self._api, part)
         return part.for_clients(account, entrance=("", 0), host=host, private=self._private)
 
 
@@ -77,7 +77,7 @@ def _prepare(tunnels: list[Tunnel]) -> None:
 
 
 @contextmanager
-def opened(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
+def open_read_only(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
     """Yield the target. Afterwards, PlatformError if a missing right has kept all servers of a kind from answering."""
     target = _Forwarded(connect(name), parts, private)
     try:

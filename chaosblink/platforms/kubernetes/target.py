@@ -20,15 +20,15 @@ from chaosblink.components.target import Target
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
-from chaosblink.platforms.kubernetes.api import Api, Away, connect
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, connect
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
+from chaosblink.platforms.kubernetes.listing import Listing, Member, is_pod_ready
 from chaosblink.system.holder import handed_on
 from chaosblink.system.state import write_private
 
 
 class KubernetesTarget(Target):
-    """A target whose servers (instances) are pods. A `Member` is an instance with its pod; `box` names its container.
+    """A target whose servers (instances) are pods. A `Member` is an instance with its pod.
 
     Instances have the names of their pods, so those of a Deployment change their names when they are replaced.
     """
@@ -72,7 +72,7 @@ class KubernetesTarget(Target):
         member = self.member(instance)
         if member.pod is None:
             raise PlatformError(f"{instance.name} is down: it has no pod")
-        return output_of(self.api, (member.namespace, instance.name, member.box), command, typed, within)
+        return output_of(self.api, (member.namespace, instance.name, member.container_name), command, typed, within)
 
     def _pod_log(self, instance: Instance, after: float, **options: Any) -> str:
         """Return the logs of the previous and the current container since `after`."""
@@ -81,15 +81,15 @@ class KubernetesTarget(Target):
             return ""
         if after:
             options["sinceSeconds"] = max(1, math.ceil(time.time() - after))
-        where = (member.namespace, instance.name, member.box)
+        where = (member.namespace, instance.name, member.container_name)
         lines: list[str] = []
         if container.get("restartCount") and "terminated" in container["lastState"]:
             try:
-                lines += self.api.lines(*where, **options, previous="true")
+                lines += self.api.log_lines(*where, **options, previous="true")
             except PlatformError as error:  # the kubelet may have removed that container
                 lines.append(f"[chaosblink: the previous container's log could not be read: {error}]")
         try:
-            lines += self.api.lines(*where, **options)
+            lines += self.api.log_lines(*where, **options)
         except PlatformError as error:
             if not lines:
                 raise
@@ -99,7 +99,7 @@ class KubernetesTarget(Target):
     @contextmanager
     def hold(self) -> Iterator[None]:
         """Hold the cluster's lease, publish this run's token to the agents, and let child processes use both."""
-        with lease.held(self.api, platform.node(), self._token), handed_on(self.state):
+        with lease.hold_lease(self.api, platform.node(), self._token), handed_on(self.state):
             yield
 
     def agent(self, node: str) -> Agent:
@@ -114,14 +114,14 @@ class KubernetesTarget(Target):
     def agent_addresses(self) -> dict[str, str]:
         """Return the address of each ready agent, by node."""
         pods = self.api.pods(names.NAMESPACE, names.AGENT_LABEL)
-        return {pod["spec"]["nodeName"]: pod["status"]["hostIP"] for pod in pods if ready(pod)}
+        return {pod["spec"]["nodeName"]: pod["status"]["hostIP"] for pod in pods if is_pod_ready(pod)}
 
     def credentials(self) -> Credentials:
         """Return the credentials for agents: the runs' certificate and this run's token, created if missing."""
         if not self._token.exists():
             lease.publish_token(self.api, self._token)
         if names.in_pod():
-            return Credentials(names.mounted("agent", "tls.key").parent, self._token)
+            return Credentials(names.mounted_file("agent", "tls.key").parent, self._token)
         folder = self.state / "agent"
         folder.mkdir(mode=0o700, exist_ok=True)
         for name, content in self.api.secret(names.NAMESPACE, names.RUN_TLS).items():
@@ -134,14 +134,14 @@ class KubernetesTarget(Target):
         if member.pod is None:
             raise PlatformError(f"{instance.name} is already down: it has no pod")
         uid = str(member.pod["metadata"]["uid"])
-        return {"namespace": member.namespace, "name": instance.name, "uid": uid, "container": member.box}
+        return {"namespace": member.namespace, "name": instance.name, "uid": uid, "container": member.container_name}
 
     def member(self, instance: Instance) -> Member:
         """Return the instance with its pod and workload; without both if the instance does not exist now."""
         for member in self._listing.members():
             if (member.instance.name, member.instance.component) == (instance.name, instance.component):
                 return member
-        return Member(instance, namespace="", pod=None, workload={}, box="")
+        return Member(instance, namespace="", pod=None, workload={}, container_name="")
 
     def version(self) -> str:
         """Return the cluster's version of Kubernetes."""
@@ -152,7 +152,7 @@ class KubernetesTarget(Target):
         return self.state / "agent-token"
 
 
-_opened: dict[str, KubernetesTarget] = {}
+_last_opened: dict[str, KubernetesTarget] = {}
 """The last target that was opened, by name."""
 _clients: dict[str, tuple[float, Api]] = {}
 """By the cluster's UID: when its client was made, and that client."""
@@ -162,7 +162,7 @@ _SHARED_S = 5.0
 
 def _client(name: str) -> Api:
     """Return a client of the cluster. In one of our own pods, a recent client is reused."""
-    uid = os.environ.get(names.CLUSTER)
+    uid = os.environ.get(names.CLUSTER_UID_VARIABLE)
     now = time.monotonic()
     if not uid:  # only our own pods have that variable
         return connect(name)
@@ -175,15 +175,15 @@ def _client(name: str) -> Api:
     return api
 
 
-def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
+def open_or_reuse(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
     """Return the platform that `make` finds in the named cluster.
 
     While the API is unavailable, a run can still use a platform that it opened before, because it must undo faults on
     the control plane.
     """
     try:
-        _opened[name] = make(_client(name))
-    except Away:
-        if not names.in_pod() or name not in _opened:
+        _last_opened[name] = make(_client(name))
+    except ApiUnavailable:
+        if not names.in_pod() or name not in _last_opened:
             raise
-    return _opened[name]
+    return _last_opened[name]

@@ -260,8 +260,8 @@ def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], e
     """
     if not _ACCOUNT_ENDED.search(str(error)):
         return False
-    newer = {"user": rotation.renewed_user(file, refused["user"])}
-    newer |= {"password": rotation.renewed(file, refused["password"])}
+    newer = {"user": rotation.reload_user(file, refused["user"])}
+    newer |= {"password": rotation.reload_secret(file, refused["password"])}
     options |= {name: value for name, value in newer.items() if value}
     return any(newer.values())
 

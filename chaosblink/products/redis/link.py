@@ -246,7 +246,7 @@ async def log_in(link: RedisConnection, password_file: str) -> str:
     try:
         await link.connect()
     except AuthenticationError:
-        if not (newer := rotation.renewed(password_file, link.password or "")):
+        if not (newer := rotation.reload_secret(password_file, link.password or "")):
             raise
         link.password = newer
         await link.connect()

@@ -25,7 +25,7 @@ from chaosblink.components.rules import (
 )
 from chaosblink.instances import Instance, instance_at
 from chaosblink.platforms.file.place_keys import MACHINES
-from chaosblink.platforms.file.platform_file import seconds
+from chaosblink.platforms.file.platform_file import parse_seconds
 from chaosblink.products.redis.failover import is_reached
 from chaosblink.products.redis.readings import View, read_views
 from chaosblink.products.redis.replies import quorum_down_after_ms
@@ -203,7 +203,7 @@ def _dies_with(sentinel: Instance, store: Instance, in_pods: bool) -> bool:
 def timeout(servers: Servers) -> Found:
     if "redis" not in servers.parts:
         raise NotApplicable
-    limit_s = seconds(servers.parts["redis"].back_within)
+    limit_s = parse_seconds(servers.parts["redis"].back_within)
     for master, views in views_by_master(servers):
         watching = {sentinel: view for sentinel, view in views.items() if view.master}
         if not watching:

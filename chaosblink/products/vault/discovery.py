@@ -30,7 +30,7 @@ from chaosblink.discovery.members import (
     web_client,
 )
 from chaosblink.instances import Instance, PlatformError, authority
-from chaosblink.platforms.file.urls import value_of
+from chaosblink.platforms.file.urls import read_source
 from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS, RAFT
 from chaosblink.products.vault.description import VaultEntry
 from chaosblink.products.vault.server import Vault
@@ -206,7 +206,7 @@ def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
     """Return the token's source, and the token."""
     source = f"env:{_variable(prefixes, 'TOKEN')}" if _setting(prefixes, "TOKEN") else "file:~/.vault-token"
     with suppress(ValueError):
-        token = "".join(value_of(source, "").split())
+        token = "".join(read_source(source, "").split())
         if token.isascii() and token.isprintable():
             return source, token
     raise PlatformError(f"Vault lists its members only for a token; export {prefixes[0]}_TOKEN, or run `vault login`")

@@ -163,7 +163,7 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
 
 def newer_token(route: VaultRoute, refused: str) -> str:
     """Return the token that has replaced a refused one in its file; empty if there is none."""
-    return rotation.renewed(route.token_file, refused, str.strip)
+    return rotation.reload_secret(route.token_file, refused, str.strip)
 
 
 def url(route: VaultRoute, path: str, port: int = 0) -> str:

@@ -1,6 +1,6 @@
 """BlinkChamber's Chaos Toolkit probes. Experiments find them in the module `chaosblink.probes`.
 
-A round is one injection of a fault under load. `mark` records an event in its timeline, and `errors_fail_activity`
+A round is one injection of a fault under load. `add_event` records an event in its timeline, and `errors_fail_activity`
 turns our errors into Chaos Toolkit's. A store is PostgreSQL, Vault or Redis.
 """
 
@@ -21,7 +21,7 @@ from chaosblink.activities import errors_fail_activity
 from chaosblink.clients.final_reads import stores
 from chaosblink.clients.spec import read_spec
 from chaosblink.history import append_records
-from chaosblink.injection.journal import ROUND, mark
+from chaosblink.injection.round_timeline import ROUND_VARIABLE, add_event
 from chaosblink.platforms import open_target
 from chaosblink.recording.files import RESTORED, WORKLOAD
 from chaosblink.waiting import until
@@ -59,7 +59,7 @@ def backed_up() -> bool:
         backups = Backups(open_target())
         backups.wait_for_full_backup()
         for store in RESTORED_PORTS:
-            mark("backup", {"store": store})
+            add_event("backup", {"store": store})
             backups.make(store)
     return True
 
@@ -70,13 +70,13 @@ def restored() -> dict[str, float]:
     Returns the seconds each took; what came back is in the round's `restored.jsonl`.
     """
     seconds: dict[str, float] = {}
-    folder = os.environ.get(ROUND)  # the round's folder; None in a plain `chaos run`
+    folder = os.environ.get(ROUND_VARIABLE)  # the round's folder; None in a plain `chaos run`
     with errors_fail_activity():
         backups = Backups(open_target())
         with ExitStack() as servers:
             for store in RESTORED_PORTS:
                 seconds[store] = servers.enter_context(backups.restored(store))
-                mark("restored", {"store": store, "seconds": seconds[store]})
+                add_event("restored", {"store": store, "seconds": seconds[store]})
             if folder:
                 spec = read_spec(Path(folder) / WORKLOAD)
                 reads = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]

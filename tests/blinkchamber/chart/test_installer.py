@@ -20,7 +20,7 @@ from blinkchamber.cluster.images import unused as left_out
 from blinkchamber.cluster.release import Release, images, values
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.api import Api, Missing, of_context
+from chaosblink.platforms.kubernetes.api import Api, NotFound, api_for_context
 from tests.support.chart.kept import Kept
 
 
@@ -199,13 +199,13 @@ def test_an_unknown_context_lists_the_known_ones(monkeypatch: pytest.MonkeyPatch
     )
     monkeypatch.setattr(kube_config, "KUBE_CONFIG_DEFAULT_LOCATION", str(tmp_path / "config"))
     with pytest.raises(PlatformError, match=r"no context 'stagin' can be used: .*; there are staging$"):
-        of_context("stagin")
+        api_for_context("stagin")
 
 
 def test_a_machine_without_a_kubeconfig_is_one_line(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
     with pytest.raises(PlatformError, match="no context 'nowhere' can be used"):
-        of_context("nowhere")
+        api_for_context("nowhere")
 
 
 def test_images_of_servers_that_are_off_are_not_built() -> None:
@@ -287,7 +287,7 @@ class Namespaces:
 
     def namespace(self, name: str) -> None:
         if name not in self.labels:
-            raise Missing(name)
+            raise NotFound(name)
 
     def put(self, _path: str, body: dict) -> None:
         self.labels.setdefault(body["metadata"]["name"], {}).update(body["metadata"]["labels"])

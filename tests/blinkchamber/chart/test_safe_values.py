@@ -48,7 +48,7 @@ def test_the_safe_file_undoes_the_cheap_one() -> None:
 @pytest.fixture
 def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
     """Return a function that upgrades a release that has only its chart's defaults, and returns its new values."""
-    monkeypatch.setattr(release, "of_context", lambda context: SimpleNamespace(cluster=context))
+    monkeypatch.setattr(release, "api_for_context", lambda context: SimpleNamespace(cluster=context))
     monkeypatch.setattr(release, "Applier", lambda _: None)
     monkeypatch.setattr(release, "take_over_fields", lambda *_: None)
     monkeypatch.setattr(release, "rendered", lambda _: [])

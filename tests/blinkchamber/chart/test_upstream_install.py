@@ -16,7 +16,7 @@ from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import SetupRequest
 from blinkchamber.cluster import generated, release, upstream, zitadel
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.api import Api, NotFound
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.system import yaml_files
 from tests.support.chart.kept import Kept
@@ -87,7 +87,7 @@ class Cluster(Kept):
             status = {"observedGeneration": 1, "readyReplicas": 1, "updatedReplicas": 1}
             return {"metadata": metadata, "spec": {}, "status": status}
         if path.startswith(SERVERS):
-            raise Missing(what)
+            raise NotFound(what)
         if method == "DELETE":
             self.done.append(f"no {self.objects.pop(path)['kind']}")
             return {}
@@ -144,7 +144,7 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
 @pytest.fixture(autouse=True)
 def platform(kept: Cluster, api: Api, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     """Our own release, which only records when it is installed."""
-    monkeypatch.setattr(upstream, "of_context", lambda _: api)
+    monkeypatch.setattr(upstream, "api_for_context", lambda _: api)
     generated.ensure_secrets(api)
 
     def install(chosen: Json, *_: object) -> None:

@@ -16,7 +16,7 @@ from blinkchamber.cluster import move_to_worker, placement
 from blinkchamber.rounds.extras import PlatformExtras
 from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
-from chaosblink.injection.journal import ROUND
+from chaosblink.injection.round_timeline import ROUND_VARIABLE
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import round as rounds
 
@@ -27,10 +27,10 @@ def killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[str]:
     found: list[str] = []
 
     def inject(_target: object, fault: str, victim: str) -> None:
-        assert ROUND not in os.environ
+        assert ROUND_VARIABLE not in os.environ
         found.append(f"{fault} {victim}")
 
-    monkeypatch.setenv(ROUND, "somewhere")
+    monkeypatch.setenv(ROUND_VARIABLE, "somewhere")
     monkeypatch.setattr(move_to_worker, "on_a_worker", lambda _: bool(found))
     target = SimpleNamespace(state=tmp_path, hold=contextlib.nullcontext)
     monkeypatch.setattr(move_to_worker, "open_target", lambda: target)
@@ -45,7 +45,7 @@ def test_a_leader_on_the_control_plane_is_killed_once(killed: list[str]) -> None
     for _ in range(2):
         move_to_worker.before_experiment_control({}, victim="postgresql/primary")
     assert killed == ["kill postgresql/primary"]
-    assert os.environ[ROUND] == "somewhere"
+    assert os.environ[ROUND_VARIABLE] == "somewhere"
 
 
 def test_a_leader_that_stays_there_ends_the_experiment(killed: list[str], monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,7 @@ from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.conformance import cluster, exposure
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from tests.support.kubernetes import fake_api
 
 
@@ -29,7 +29,7 @@ def api(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[fake_api.Fa
 def target(api: fake_api.FakeApi) -> ReleaseTarget:
     """The platform of the API."""
     assert api.objects
-    return ReleaseTarget(of_context("somewhere"), "blinkchamber", "--context somewhere")
+    return ReleaseTarget(api_for_context("somewhere"), "blinkchamber", "--context somewhere")
 
 
 def test_the_suites_stranger_pod_is_not_part_of_the_platform(api: fake_api.FakeApi, target: ReleaseTarget) -> None:

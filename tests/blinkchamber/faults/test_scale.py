@@ -17,7 +17,7 @@ from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, rollback, undo
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.waiting import Timeout, until
 from tests.support.kubernetes.fake_api import CONTEXT
 from tests.support.kubernetes.fake_deployment import FakeDeployment
@@ -60,7 +60,7 @@ def test_scaling_that_creates_no_pod_fails(
     identity: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, broken: dict[str, Any]
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.scale.until", ten_polls)
-    monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.5)
+    monkeypatch.setattr("chaosblink.injection.driver.HEAL_TIMEOUT_S", 0.5)
     for name, value in broken.items():
         setattr(identity, name, value)
     with pytest.raises(FaultError, match="zitadel has one more ready pod: not within"):
@@ -73,7 +73,7 @@ def test_a_replacement_does_not_count_as_the_added_pod(
 ) -> None:
     """Three are ready in the end, and one of them took the place of one that was there before."""
     monkeypatch.setattr("blinkchamber.faults.scale.until", ten_polls)
-    monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.5)
+    monkeypatch.setattr("chaosblink.injection.driver.HEAL_TIMEOUT_S", 0.5)
     fault = Scale(target)
     victims = fault.victims("identity/*")
     identity.end("zitadel-1")
@@ -100,7 +100,7 @@ def test_the_journal_is_enough_to_undo_it_without_the_run(identity: FakeDeployme
     """As a guardian does: nothing but the entry on disk says what the number was."""
     inject(target, "scale", "identity/*")
     (place,) = journal.open_faults(target)
-    another = ReleaseTarget(of_context(CONTEXT), "blinkchamber", "")
+    another = ReleaseTarget(api_for_context(CONTEXT), "blinkchamber", "")
     assert "nothing is left" in undo(another, place)
     assert identity.item["spec"]["replicas"] == 2
 

@@ -40,7 +40,7 @@ class Host:
             assert body["victims"] == [RELEASE]
             self.changed = verb == "upgrade"
             if self.rolls:
-                changes.restart(self._target.api, "StatefulSet", "database", "postgresql")
+                changes.restart_workload(self._target.api, "StatefulSet", "database", "postgresql")
         done = {"t0": 1, "proof": {"victims": [{"instance": "blinkchamber", "before": 1, "revision": 2}]}}
         return Reply(answers.get(verb, done), 0, 0, 0, 0)
 
@@ -51,7 +51,7 @@ def host(cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.Monkey
     made = Host(target)
     monkeypatch.setenv(chart_names.NODE_DRIVER_VARIABLE, "127.0.0.1")
     monkeypatch.setattr(ReleaseTarget, "host", lambda _: made)
-    monkeypatch.setattr(upgrade, "keep_contact", lambda _: None)
+    monkeypatch.setattr(upgrade, "start_heartbeat", lambda _: None)
     return made
 
 
@@ -86,7 +86,7 @@ def test_an_upgrade_may_only_add_pods(
 def test_an_upgrade_that_replaces_no_pod_fails(
     target: ReleaseTarget, host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pods, "GONE_S", 0.3)
+    monkeypatch.setattr(pods, "GONE_TIMEOUT_S", 0.3)
     host.rolls = False
     with pytest.raises(FaultError, match="did not replace postgresql-0, postgresql-1, postgresql-2"):
         inject(target, "upgrade", "postgresql/*", values=VALUES)

@@ -164,7 +164,7 @@ def test_every_fault_has_a_detached_guardian_of_its_own(driver: Any) -> None:
 
 
 def test_a_restarted_driver_undoes_its_open_faults(driver: Any) -> None:
-    victims = [journal.victim_of(victim) for victim in _victims(driver, name="worker")]
+    victims = [journal.victim_from_json(victim) for victim in _victims(driver, name="worker")]
     driver.stop()
     journal.plan(driver.node, "kill", {}, "", victims, 600)
     driver.engine.kill("worker")  # the state after the driver was killed
@@ -202,7 +202,7 @@ class Cluster(Target):
 @pytest.fixture
 def cluster(driver: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(agent_client, "_heartbeats", {})
-    monkeypatch.setattr("chaosblink.injection.guardian.arm", lambda _: None)
+    monkeypatch.setattr("chaosblink.injection.guardian.start_guardian", lambda _: None)
     return Cluster(driver, tmp_path / "run-state")
 
 
@@ -331,7 +331,7 @@ def test_faults_of_a_killed_driver_are_undone_without_the_cluster(
     assert launch.undo_left("kind-try") == []
     assert launch.undo_left("a-cluster-of-somebodys") == []
     left = nodes.open_nodes("try")
-    victims = [journal.victim_of(victim) for victim in _victims(driver, name="worker")]
+    victims = [journal.victim_from_json(victim) for victim in _victims(driver, name="worker")]
     journal.plan(left, "kill", {}, "", victims, 600)
     driver.engine.kill("worker")
     with nodes.alone("try"), pytest.raises(PlatformError, match="a run breaks nodes of kind-try"):

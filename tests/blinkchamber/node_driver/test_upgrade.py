@@ -97,7 +97,7 @@ def test_no_upgrade_without_a_time_to_live(driver: Any, helm: Helm) -> None:
 def test_a_restarted_driver_rolls_back_its_open_upgrade(driver: Any, helm: Helm) -> None:
     asked = body(driver)
     driver.stop()
-    victims = [journal.victim_of(victim) for victim in asked["victims"]]
+    victims = [journal.victim_from_json(victim) for victim in asked["victims"]]
     journal.plan(driver.node, "upgrade", asked["arguments"], "blinkchamber", victims, 600)
     helm.revisions.append({"redis": {"replica": {"replicaCount": 6}}})
     driver.start()

@@ -110,7 +110,7 @@ def test_a_restarted_server_is_unsealed_and_no_key_is_shown(tmp_path):
         with set_up.vault_variables() as variables:
             subprocess.run([preflight.bao(), "secrets", "list"], env=variables, check=True, capture_output=True)
         target = DescribedTarget(servers.shop.api, "mine", platform_file.read(file), tmp_path)
-        with after_start.attending_pods(target, timeline):
+        with after_start.running_for_new_containers(target, timeline):
             servers.processes["vault-0"].stop()
             servers.shop.started("vault-0", "second")
             servers.start("vault-0")

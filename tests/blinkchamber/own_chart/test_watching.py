@@ -26,7 +26,9 @@ def attempt(name):
 class Watched:
     def __init__(self):
         self.now, self.lines = 0, []
-        api = SimpleNamespace(ask=lambda *_, **__: {"items": []}, lines=lambda *_, **__: ["FATAL: password=hunter22"])
+        api = SimpleNamespace(
+            ask=lambda *_, **__: {"items": []}, log_lines=lambda *_, **__: ["FATAL: password=hunter22"]
+        )
         self._watch = InstallationWatch(api, ["shop"], self.lines.append, lambda: self.now)
 
     def at(self, seconds, snapshot):

@@ -61,7 +61,7 @@ def test_a_pod_that_took_over_a_name_is_not_deleted(cluster: FakeCluster, target
 def test_a_pod_that_is_not_replaced_is_residue(
     cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
+    monkeypatch.setattr("chaosblink.injection.driver.HEAL_TIMEOUT_S", 0.3)
     cluster.replaces = False
     inject(target, "pod-delete", "postgresql/*")
     with pytest.raises(FaultError, match=r"something is left: postgresql-0 is down; postgresql-1 is down"):
@@ -72,8 +72,8 @@ def test_a_pod_that_is_not_replaced_is_residue(
 def test_the_fault_fails_if_the_pod_does_not_end(
     cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.pods.GONE_S", 0.3)
-    monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
+    monkeypatch.setattr("chaosblink.faults.pods.GONE_TIMEOUT_S", 0.3)
+    monkeypatch.setattr("chaosblink.injection.driver.HEAL_TIMEOUT_S", 0.3)
     cluster.ends_after = 10**6
     with pytest.raises(FaultError, match="the old pod postgresql-0 is still ending"):
         inject(target, "pod-delete", "postgresql/*")
@@ -109,8 +109,8 @@ def test_old_pods_that_outlive_the_rollout_are_awaited(cluster: FakeCluster, tar
 def test_a_rollout_that_replaces_no_pod_fails(
     cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
-    monkeypatch.setattr("chaosblink.faults.pods.GONE_S", 0.3)
+    monkeypatch.setattr("chaosblink.injection.driver.HEAL_TIMEOUT_S", 0.3)
+    monkeypatch.setattr("chaosblink.faults.pods.GONE_TIMEOUT_S", 0.3)
     cluster.replaces = False
     with pytest.raises(FaultError, match="postgresql-0, postgresql-1, postgresql-2 was not replaced"):
         inject(target, "rolling-restart", "postgresql/*")
@@ -120,7 +120,7 @@ def test_a_rollout_that_does_not_end_is_residue(cluster: FakeCluster, target: Re
     inject(target, "rolling-restart", "postgresql/*")
     cluster.set["status"]["updatedReplicas"] = 2
     victims = journal.load(journal.open_faults(target)[0]).victims
-    left = driver.of(target, "rolling-restart", {}).residue(victims)
+    left = driver.create_fault(target, "rolling-restart", {}).residue(victims)
     assert left == ["postgresql is not rolled out"]
 
 
@@ -162,7 +162,7 @@ def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: 
     over["spec"]["nodeName"] = "worker0"
     cluster.pods["setup-x"] = over
     victims = [v for v in pods.PodFault(target).victims("postgresql/*") if v.place["node"] == "worker0"]
-    effect = driver.of(target, "drain", {}).inject(victims)
+    effect = driver.create_fault(target, "drain", {}).inject(victims)
     assert list(told(effect)) == ["postgresql-0", "injector-x"]
     assert cluster.pods["setup-x"] == over
 
@@ -170,7 +170,7 @@ def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: 
 def test_a_blocking_budget_ends_the_drain_and_the_node_is_uncordoned(
     cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.drain.DRAINED_S", 0.5)
+    monkeypatch.setattr("chaosblink.faults.drain.DRAIN_TIMEOUT_S", 0.5)
     cluster.budget = 10**6
     with pytest.raises(FaultError, match=r"is drained: not within.*undone, nothing is left"):
         inject(target, "drain", "postgresql/any", seed=1)
@@ -210,10 +210,10 @@ def test_without_a_cluster_there_are_no_such_faults(target: ReleaseTarget) -> No
         kind = "local"
 
     for fault in ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke"):
-        assert driver.of(target, fault, {})
+        assert driver.create_fault(target, fault, {})
         with pytest.raises(FaultError, match=f"{fault} needs a cluster"):
-            driver.of(Local(), fault, {})
-    assert injection.TTL_S > 0
+            driver.create_fault(Local(), fault, {})
+    assert injection.DEFAULT_TTL_S > 0
 
 
 def test_a_fault_with_only_the_three_verbs_hits_pods(target: ReleaseTarget) -> None:
@@ -225,9 +225,9 @@ def test_a_fault_with_only_the_three_verbs_hits_pods(target: ReleaseTarget) -> N
 def test_victims_survive_the_journal(target: ReleaseTarget) -> None:
     victims = pods.PodFault(target).victims("postgresql/*")
     entry = journal.plan(target, "pod-delete", {}, "postgresql/*", victims, 10)
-    read = journal.load(journal.path(target, entry.id)).victims
+    read = journal.load(journal.entry_path(target, entry.id)).victims
     assert read == victims
-    assert pods.workloads(read) == [("StatefulSet", "database", "postgresql")]
+    assert pods.workloads_of(read) == [("StatefulSet", "database", "postgresql")]
     assert all(isinstance(victim, Victim) for victim in read)
 
 

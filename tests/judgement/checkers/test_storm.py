@@ -11,7 +11,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_loss, storm_redundancy
-from chaosblink.platforms.file.method_settings import Description
+from chaosblink.platforms.file.method_settings import FileSettings
 from tests.support import answers
 from tests.support.verdicts import a_verdict
 
@@ -119,7 +119,7 @@ def test_only_plain_writes_close_to_a_fault_in_their_store_may_be_lost(recorded,
     [({}, 31, "fail"), ({"may_lose": "2s"}, 32, "pass"), ({"may_lose": "2s"}, 34, "fail")],
 )
 def test_a_platform_file_s_redis_may_lose_writes_only_with_may_lose(may_lose, second, verdict):
-    description = Description({"redis": may_lose})
+    description = FileSettings({"redis": may_lose})
     chosen = for_platform.experiments_from_methods(description, [])["storm"]
     promised = for_platform.promises_for([chosen], description, {"redis": 1})
     [promise] = [each for each in promised if checker(each.checker).is_about_loss]

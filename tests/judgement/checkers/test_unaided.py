@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.history import Event, append_records
-from chaosblink.injection.journal import awaited
+from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import outage
 from chaosblink.judgement.checkers.proof import redundancy
@@ -78,7 +78,7 @@ def test_a_hold_ends(tmp_path, monkeypatch, outcome, server, ends_at_s, unserved
     clients.expect({PATH: {"interval_ms": 100}}, tmp_path / "history.jsonl")
     fault = fault_hold.FaultHold(tmp_path, clients, bound_s=6, slowest_ms=100)
     assert (fault.tend(), fault.ended) == ([], 0)
-    awaited(tmp_path / HOLD).touch()
+    waiting_file_for(tmp_path / HOLD).touch()
     while not fault.ended:
         append_records(tmp_path / "history.jsonl", history([(outcome, 1)], PATH, 100, now, server))
         now += SECOND

@@ -10,7 +10,7 @@ from blinkchamber.cluster import release_suite
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, allowing, names
-from chaosblink.platforms.kubernetes.api import Api, of_context
+from chaosblink.platforms.kubernetes.api import Api, api_for_context
 from tests.support.described.shop import HERE, box
 from tests.support.kubernetes.fake_api import CONTEXT
 
@@ -46,7 +46,7 @@ class Cluster:
         return self.applied["DaemonSet/chaosblink/chaosblink-agent"]
 
     def allows(self, namespace):
-        return self.shop.api.objects[f"/api/v1/namespaces/{namespace}"]["metadata"]["labels"].get(names.LABEL)
+        return self.shop.api.objects[f"/api/v1/namespaces/{namespace}"]["metadata"]["labels"].get(names.CHAOS_LABEL)
 
     def allow(self, selector, *more):
         self.shop.file.write_text(f"redis: {{namespace: shop, selector: {selector}, secret: {selector}}}")
@@ -63,7 +63,7 @@ def cluster(shop, monkeypatch):
     monkeypatch.setattr(Api, "path_of", path_of)
     monkeypatch.setattr(shop.api, "answer", made.answer)
     monkeypatch.setattr(allowing, "AGENTS_WITHIN_S", 0.01)
-    nodes = [{"metadata": {"name": "clients", "labels": {names.SUITE_NODE: "true"}}, "spec": {}}]
+    nodes = [{"metadata": {"name": "clients", "labels": {names.SUITE_NODE_LABEL: "true"}}, "spec": {}}]
     shop.api.objects |= {"/api/v1/nodes": {"items": nodes}, HERE: {"metadata": {"labels": {}}}}
     shop.api.objects[f"{OWN}/pods"] = {"items": []}
     for label, node in (("first", "one"), ("first", "two"), ("second", "three")):
@@ -90,7 +90,7 @@ def test_a_pull_secret_is_copied_for_every_account_and_removed_again(cluster):
         assert cluster.applied[f"ServiceAccount/chaosblink/{account}"]["imagePullSecrets"] == [
             {"name": "chaosblink-pull"}
         ]
-    release_suite.disallow(of_context(CONTEXT), print)
+    release_suite.disallow(api_for_context(CONTEXT), print)
     assert "Secret/chaosblink/chaosblink-pull" not in cluster.applied
 
 
@@ -122,7 +122,7 @@ def test_our_platforms_agents_keep_their_priority_unless_it_is_reserved(cluster,
         return status, {"message": said}
 
     cluster.shop.api.acts["POST", f"{OWN}/pods"] = try_pod
-    release_suite.allow(of_context(CONTEXT), "suite", "", "", print)
+    release_suite.allow(api_for_context(CONTEXT), "suite", "", "", print)
     assert cluster.allow("first").exit_code == 0  # a file leaves them on every node
     assert ("priorityClassName" in agent_placement.pod_spec(cluster.agents)) == priority
     assert "affinity" not in agent_placement.pod_spec(cluster.agents)
@@ -132,7 +132,7 @@ def test_a_failed_allow_of_our_platform_removes_its_labels_too(cluster):
     cluster.shop.api.objects["/api/v1/namespaces/database"]["metadata"]["labels"].clear()
     cluster.starts = False
     with pytest.raises(PlatformError, match="taken back"):
-        release_suite.allow(of_context(CONTEXT), "suite", "", "0 2 * * *", print)
+        release_suite.allow(api_for_context(CONTEXT), "suite", "", "0 2 * * *", print)
     assert {each["kind"] for each in cluster.applied.values()} == {"Namespace", "PersistentVolumeClaim"}
     assert (cluster.allows("database"), cluster.allows("identity")) == (None, names.ALLOWED)
 

@@ -17,7 +17,7 @@ from chaosblink.components.server import Known, Page
 from chaosblink.experiments import refusals
 from chaosblink.history import read_operations
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.postgresql import store as postgresql_store
 from chaosblink.products.redis.store import Redis
@@ -85,7 +85,7 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     monkeypatch.setattr("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30)
     assert "down-after-milliseconds 60000" in check(0, **cache)
     assert redis_ha[0].dbsize() == 0
-    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
     told = workload.clients(target, "run", tmp_path, workload.focus_paths("redis", 1))
     told = replace(told, instances=[*told.instances, *Redis(told, "redis-1").aliases()])
     assert [path.path for path in workload.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
@@ -163,7 +163,7 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
         shop.service("active", None, {port: port}, "127.0.0.1")
         entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
         assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
-        target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+        target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
         told = workload.clients(target, "run", tmp_path, [])
         write = applications.clients_of(told)["vault/hvac"](told)
         assert (write(), write(), scratch.remove_data(target, [told]))[2] == []
@@ -187,7 +187,7 @@ def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, sho
 
 def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, orders, shop, tmp_path):
     check(0, postgresql=orders)
-    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
     focus = workload.focus_paths("postgresql", 1)
     patient = workload.patient_paths(workload.clients(target, "run", tmp_path, []), focus)
     told = workload.clients(target, "run", tmp_path, focus + patient)

@@ -9,12 +9,12 @@ import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink.experiments import file_choice, for_platform, storm_plan
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import job
-from chaosblink.platforms.kubernetes.described import refusal
+from chaosblink.platforms.kubernetes.described import why_fault_impossible
 from chaosblink.runs import from_file
 from chaosblink.system import plugins
 from tests.support.described.guide import ROOT, blocks
@@ -69,7 +69,7 @@ def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, var
 def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_path):
     parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{postgresql-primary-kill: {{may_lose: 2s}}}}"))
     [kill] = file_choice.choose_experiments(parts, Options())
-    found = for_platform.promises_for([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
+    found = for_platform.promises_for([replace(kill, file=Path("mine.yaml"))], FileSettings(parts.content), {})
     assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
 
 
@@ -155,8 +155,8 @@ def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
 
 
 def test_a_fault_without_its_right_says_so():
-    assert refusal("drain", ["pod-delete"]) == "drain needs more rights: chaosblink allow --also drain"
-    assert not refusal("rolling-restart", ["pod-delete"])
+    assert why_fault_impossible("drain", ["pod-delete"]) == "drain needs more rights: chaosblink allow --also drain"
+    assert not why_fault_impossible("rolling-restart", ["pod-delete"])
 
 
 def test_a_storm_through_one_store_has_one_fault_at_a_time():
@@ -195,7 +195,7 @@ def test_the_example_has_under_150_lines():
 
 def test_a_promise_about_lost_writes_says_whose_writes_cannot_be_looked_for():
     content = {"postgresql": {}, "paths": {"order": {"method": "POST"}, "home": {}}, "locustfile": "users.py"}
-    description = Description(content)
+    description = FileSettings(content)
     kill = for_platform.experiments_from_methods(description, ["postgresql"])["postgresql-primary-kill"]
     [lost] = [each for each in for_platform.promises_for([kill], description, {}) if each.checker == "durability"]
     assert lost.sentence.endswith("this covers the suite's own writers, but not the path order, the locustfile")

@@ -13,7 +13,7 @@ from chaosblink.faults.effect import Effect
 from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.waiting import until
 from tests.support.described import cluster, products
@@ -44,7 +44,7 @@ def installed(mine: Path) -> None:
 
 @pytest.fixture
 def target(tmp_path: Path) -> Iterator[DescribedTarget]:
-    made = DescribedTarget(of_context("mine"), "shop", platform_file.read(Path("shop.yaml")), tmp_path)
+    made = DescribedTarget(api_for_context("mine"), "shop", platform_file.read(Path("shop.yaml")), tmp_path)
     with made.hold():
         yield made
 

@@ -13,8 +13,8 @@ from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.file.label_selectors import selects
-from chaosblink.platforms.kubernetes import described
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes import file_objects
+from chaosblink.platforms.kubernetes.api import api_for_context
 from tests.support.described.guide import blocks
 from tests.support.described.shop_file import SHOP, written
 from tests.support.kubernetes.fake_api import CONTEXT
@@ -100,4 +100,4 @@ def test_a_secret_that_lacks_a_value_is_told_with_the_remedy(more: str, keys: An
     shop.secret("app", *keys)
     part = platform_file.read(written(shop.file.parent, SHOP.replace("back_within: 7s", more)))["postgresql"]
     with pytest.raises(PlatformError, match=re.escape(said)):
-        described.credentials(of_context(CONTEXT), part)
+        file_objects.read_account(api_for_context(CONTEXT), part)

@@ -11,8 +11,8 @@ from chaosblink.discovery import pods as inventory
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.kubernetes import described, described_rights, names, read_only
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes import described, described_rights, file_objects, names, read_only
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.platforms.kubernetes.manifests import render
 from chaosblink.report.overview import scope
 from chaosblink.system.text_files import FileError
@@ -48,7 +48,7 @@ def helped(pods, folder, command):
 
 def test_only_a_restarted_server_is_helped_and_reads_its_secret(pods, tmp_path):
     target, timeline = helped(pods, tmp_path, f"tee -a {tmp_path}/{{name}}-{{address}}"), tmp_path / "timeline"
-    with after_start.attending_pods(target, timeline):
+    with after_start.running_for_new_containers(target, timeline):
         pods.started("b", "second")
         until(timeline.exists, 20, "the suite helps")
     assert (tmp_path / "b-127.0.0.1:6379").read_text() == "first-of-the-keys\nsecond-of-the-keys\n"
@@ -64,7 +64,7 @@ def test_a_rollback_helps_its_restarted_victims_once_and_hides_what_the_command_
     target = helped(pods, tmp_path, "sh -c 'cat >&2; exit 3'")
     fault = SimpleNamespace(victims=[SimpleNamespace(instance=name) for name in "ab"], wall="2021-01-01T00:00:00+0000")
     for _ in range(2):
-        after_start.after_undo(target, fault)
+        after_start.run_for_restarted_pods(target, fault)
     assert caplog.messages == ["after_start of b has failed: sh in b ended with 3: [left out] [left out]"]
 
 
@@ -77,9 +77,9 @@ def test_a_password_is_read_from_a_file_in_the_pod(pods, tmp_path):
     entry = ENTRY | {"service": "db:5432", "username": "a", "dbname": "b", "keys": {"password": f"{tmp_path}/db"}}
     part = parts_of(tmp_path, postgresql=entry)["postgresql"]
     with pytest.raises(PlatformError, match=r"postgresql\.keys\.password: .*/db cannot be read \(cat in b ended"):
-        described.credentials(pods.api, part)
+        file_objects.read_account(pods.api, part)
     (tmp_path / "db").write_text("injected\n")
-    assert described.credentials(pods.api, part) == {"username": "a", "dbname": "b", "password": "injected"}
+    assert file_objects.read_account(pods.api, part) == {"username": "a", "dbname": "b", "password": "injected"}
 
 
 @pytest.mark.parametrize("more", [{}, {"after_start": "true"}, {"keys": {"password": "/vault/secrets/a"}}])
@@ -90,10 +90,10 @@ def test_only_these_entries_get_and_need_the_right_to_start_commands(shop, tmp_p
         objects = render("described", named={"shop": {}}, also=[], nodes=[], entered=entered)
         role = f"{described_rights.RBAC}/namespaces/shop/roles/{described_rights.ROLE}"
         shop.api.objects[role] = next(each for each in objects if each["kind"] == "Role")
-        described_rights.guard(of_context(CONTEXT), parts, "")
+        described_rights.require_allowed(api_for_context(CONTEXT), parts, "")
         return "pods/exec" in str(objects)
 
-    shop.api.objects[HERE] = {"metadata": {"labels": {names.LABEL: names.ALLOWED}}}
+    shop.api.objects[HERE] = {"metadata": {"labels": {names.CHAOS_LABEL: names.ALLOWED}}}
     assert guard(described_rights._namespaces_with_exec(parts)) == bool(more)
     if more:
         with pytest.raises(PlatformError, match="does not allow chaos for this file"):
@@ -127,7 +127,7 @@ def test_describe_says_why_pods_are_pending(shop):
     shop.pods[1]["status"] = {"phase": "Pending", "conditions": [unscheduled]}
     shop.pods[2]["status"] = {"phase": "Pending"}
     shop.api.objects[f"{HERE}/events"] = {"items": [{"message": 'secret "tls" not found'}]}
-    assert [line for line in inventory.described(of_context(CONTEXT)).splitlines() if "Pending" in line] == [
+    assert [line for line in inventory.described(api_for_context(CONTEXT)).splitlines() if "Pending" in line] == [
         "# cache-1 is Pending: not on a node: 0/3 nodes are available",
         '# cache-2 is Pending: secret "tls" not found',
     ]

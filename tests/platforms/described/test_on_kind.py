@@ -20,7 +20,7 @@ import pytest
 import yaml
 
 from chaosblink.history import read_operations
-from chaosblink.injection.journal import awaited
+from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording.files import GO_FILE
@@ -66,7 +66,13 @@ def until_the_baseline() -> None:
     def steady() -> str:
         job = kubectl(names.NAMESPACE, "get", "jobs", "-oname")
         since_the_pod_began = ("-newer", "/etc/hostname")
-        find = ("find", str(names.KEPT / "runs"), "-name", awaited(Path(GO_FILE)).name, *since_the_pod_began)
+        find = (
+            "find",
+            str(names.VOLUME_PATH / "runs"),
+            "-name",
+            waiting_file_for(Path(GO_FILE)).name,
+            *since_the_pod_began,
+        )
         return kubectl(names.NAMESPACE, "exec", job, "--", *find)
 
     until(steady, 180, "the round is in its steady state", every=0.5)
@@ -211,5 +217,5 @@ def test_a_run_is_judged_again_compared_and_signed() -> None:
 def test_disallow_revokes_everything() -> None:
     typed(DISALLOW)
     assert "chaosblink" not in kubectl("shop", "get", "-A", "roles,rolebindings,clusterroles,clusterrolebindings,ds")
-    assert names.LABEL not in kubectl("shop", "get", "namespaces", "--show-labels")
+    assert names.CHAOS_LABEL not in kubectl("shop", "get", "namespaces", "--show-labels")
     assert "does not allow chaos" in typed(RUN_ONE, 2)

@@ -20,7 +20,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import logs
-from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file import path_keys, path_service, platform_file
 from chaosblink.runs import preflight
 from tests.support.described.read_back import client_of
 from tests.support.servers.provider import serving
@@ -178,7 +178,7 @@ def test_a_private_ca_is_trusted_once_the_account_names_it(shop, monkeypatch):
         assert "add `account: {ca.crt: file:PATH}`" in shop.problem()
         shop.describe("account: {ca.crt: 'env:A'}", pem.read_text())
         assert not shop.problem()
-        monkeypatch.setitem(path_keys.CALLERS, "SSL_CERT_FILE", str(pem))
+        monkeypatch.setitem(path_service.CALLERS, "SSL_CERT_FILE", str(pem))
         shop.describe(BY_NUMBER)
         assert not shop.problem()
         tls.load_verify_locations(pem)

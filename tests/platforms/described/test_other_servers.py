@@ -9,13 +9,13 @@ from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import components
 from chaosblink.experiments import file_choice, for_platform, server_groups, single_points
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import selectors
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.kubernetes import described, job
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes import described, file_objects, job
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.runs import taking_away
 from chaosblink.system.text_files import FileError
 from tests.support.described.shop import box
@@ -44,7 +44,9 @@ def opened(shop, monkeypatch):
 
     def open_file(**more):
         shop.file.write_text(yaml.safe_dump(FILE | more))
-        target = described.DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), shop.file.parent)
+        target = described.DescribedTarget(
+            api_for_context(CONTEXT), "shop", platform_file.read(shop.file), shop.file.parent
+        )
         monkeypatch.setattr(taking_away, "open_target", lambda: target)
         return target
 
@@ -58,7 +60,7 @@ def chosen(target, *names, **options):
 
 
 def promised(target, name):
-    found = for_platform.promises_for(chosen(target, name), Description(target.parts.content), {"redis": 3})
+    found = for_platform.promises_for(chosen(target, name), FileSettings(target.parts.content), {"redis": 3})
     return {each.id.partition("-after-")[0]: each for each in found}
 
 
@@ -129,7 +131,7 @@ def test_the_container_is_never_guessed(opened, shop):
     with pytest.raises(
         PlatformError, match=r"set servers\.proxy\.container to the server of proxy-7d\.x: haproxy, logs"
     ):
-        described.check(of_context(CONTEXT), opened().parts)
+        file_objects.check_objects_exist(api_for_context(CONTEXT), opened().parts)
 
 
 def test_the_file_reaches_the_runs_pod_unchanged(opened, shop):

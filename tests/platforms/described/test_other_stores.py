@@ -62,7 +62,7 @@ def read(folder, keys):
 
 def test_its_settings_and_options_reach_its_clients_and_its_secrets_only_as_files(tmp_path):
     part = read(tmp_path, "copies: 3, administrator: true")
-    values = part.entry.values(part.written, {"api_key": "hidden", "shard": "from a Secret"}, {})
+    values = part.product.values(part.written, {"api_key": "hidden", "shard": "from a Secret"}, {})
     service = part.for_clients(values, ("127.0.0.1", 7000), "a.a.svc", tmp_path)
     assert [service.value(key) for key in ("copies", "shard", "api_key")] == ["3", "a", "hidden"]
     assert service.states("administrator")

@@ -18,7 +18,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.file import path_keys, platform_file
-from chaosblink.platforms.kubernetes import described, described_rights
+from chaosblink.platforms.kubernetes import described_rights, file_objects
 from chaosblink.runs import preflight
 from chaosblink.system.text_files import FileError
 from tests.support.described.guide import ROOT
@@ -141,9 +141,9 @@ def test_in_a_cluster_a_header_comes_from_a_secret_that_the_run_may_read(tmp_pat
     parts = platform_file.read(written(tmp_path, f"{SHOP}\n{GUIDE.replace('env:SHOP_TOKEN', 'secret:web/token')}"))
     assert described_rights._used_objects(parts)["shop"]["secrets"] == ["app", "web"]
     api = SimpleNamespace(secret=lambda *place: {("shop", "web"): {"token": b"abc"}}[place])
-    assert described._read_header_secret(api, parts, "here", "secret:web/token") == "abc"
+    assert file_objects.read_header_secret(api, parts, "here", "secret:web/token") == "abc"
     with pytest.raises(PlatformError, match="here: the Secret web has no key other; its keys are token"):
-        described._read_header_secret(api, parts, "here", "secret:shop/web/other")
+        file_objects.read_header_secret(api, parts, "here", "secret:shop/web/other")
 
 
 def test_a_path_may_tolerate_the_loss_of_its_last_writes(tmp_path):

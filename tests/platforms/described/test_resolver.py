@@ -9,12 +9,12 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.experiments import for_platform, plan, resolver, variables
-from chaosblink.experiments.methods import Description
+from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.refusals import UnopenedCluster
 from chaosblink.judgement import promises
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.kubernetes.job import FILES
+from chaosblink.platforms.kubernetes.job import USER_FILES_FOLDER
 from chaosblink.recording.files import PROMISES
 from chaosblink.recording.snapshot import Snapshot
 from chaosblink.runs import from_job
@@ -85,7 +85,7 @@ def test_a_job_gets_values_as_arguments_and_secrets_only_in_files(file, jobs, tm
     done = chaosblink(file, "run", STAGED, "--var", "delay=0.2", "--var-file", "my.env")
     assert done.exit_code == 0, done.output
     [(words, files)] = jobs
-    assert words[-4:] == ["--var", "delay=0.2", "--var-file", str(FILES / "var-files/0/my.env")]
+    assert words[-4:] == ["--var", "delay=0.2", "--var-file", str(USER_FILES_FOLDER / "var-files/0/my.env")]
     assert "hush" not in str(words) + done.output
     (in_pod := tmp_path / "pod.env").write_bytes(files["var-files/0/my.env"])
     monkeypatch.setattr(variables, "CALLERS", {})
@@ -141,7 +141,7 @@ def test_a_stage_is_hit_slowly_on_hosts_also_in_runs_of_earlier_releases(file, t
     parts = platform_file.read(file)
     chosen = resolver.choose(Options((STAGED,)), parts).experiments
     [hit] = [
-        each for each in for_platform.promises_for(chosen, Description(parts.content), {}) if each.id == "stage-is-hit"
+        each for each in for_platform.promises_for(chosen, FileSettings(parts.content), {}) if each.id == "stage-is-hit"
     ]
     assert [hit.on(target).bound for target in ("local", "kubernetes/a", "machines/a")] == [50, 3000, 3000]
     promises.store(tmp_path, [hit])

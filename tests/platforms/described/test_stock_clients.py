@@ -18,7 +18,7 @@ from tests.support.described.shop_file import written
 def spec_of(folder, kind, query="", keys=""):
     text = f"{kind}: {{containers: [db], service: '{kind}://127.0.0.1:1/?{query}', {keys}}}"
     part = platform_file.read(written(folder, text))[kind]
-    service = part.for_clients(part.entry.values(part.written, {}, {}), ("127.0.0.1", 1), "db", folder)
+    service = part.for_clients(part.product.values(part.written, {}, {}), ("127.0.0.1", 1), "db", folder)
     server = Instance(name="db", component=kind, address="127.0.0.1", port=1, ordinal=0, node="")
     return Spec("run", str(folder), [], [server], services={kind: service})
 

@@ -12,8 +12,8 @@ from chaosblink.clients.locust import SCRIPT
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
-from chaosblink.platforms.kubernetes import described
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes import file_objects
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.products.identity import login, login_forms, openid, trial
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.system.child_process import ChildProcess
@@ -164,7 +164,9 @@ def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
 
 def test_the_platform_file_chooses_the_way(shop):
     def account(secret, **keys):
-        return described.credentials(of_context(CONTEXT), Part("identity", "shop", "", 80, secret=secret, written=keys))
+        return file_objects.read_account(
+            api_for_context(CONTEXT), Part("identity", "shop", "", 80, secret=secret, written=keys)
+        )
 
     shop.secret("plain", **ACCOUNT)
     shop.secret("token", **ACCOUNT, **TOKEN)

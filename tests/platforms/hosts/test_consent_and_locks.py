@@ -72,27 +72,27 @@ def test_check_does_not_ask_about_a_path_that_only_reads(check):
 
 def test_a_runs_consent_names_the_requests_and_covers_check(tmp_path, capsys):
     with in_use(written(tmp_path, {"redis": entry(tmp_path)})) as target:
-        consent.obtain(target, yes=True)
+        consent.require_for_faults(target, yes=True)
     for port in (1, 2):  # first only the requests are new, and then the servers too
         content = {"redis": entry(tmp_path, name=f"a{port}" if port > 1 else "a")}
         paths = {"orders": ORDERS | {"url": f"http://127.0.0.1:{port}/"}}
         with in_use(written(tmp_path, content | {"paths": paths})) as target:
             with pytest.raises(PlatformError, match="--yes"):
-                consent.obtain(target, yes=False)
+                consent.require_for_faults(target, yes=False)
             assert f"paths.orders: POST http://127.0.0.1:{port}/" in capsys.readouterr().out
-            consent.obtain(target, yes=True)
-            consent.to_requests(target.parts, target.state, yes=False)
+            consent.require_for_faults(target, yes=True)
+            consent.require_for_requests(target.parts, target.state, yes=False)
 
 
 def test_the_consent_names_a_watchdog_of_patroni_and_asks_again(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(description, "WATCHDOG", str(device := tmp_path / "device"))
     servers = entry(tmp_path) | {"service": "127.0.0.1:2", "username": "app", "account": {"password": "env:HOME"}}
     with program(tmp_path, "patroni"), in_use(written(tmp_path, {"postgresql": servers})) as target:
-        consent.obtain(target, yes=True)
+        consent.require_for_faults(target, yes=True)
         assert "has a watchdog" not in capsys.readouterr().out
         device.touch()
         with pytest.raises(PlatformError, match="--yes"):
-            consent.obtain(target, yes=False)
+            consent.require_for_faults(target, yes=False)
         assert "postgresql: a has a watchdog, which may REBOOT" in capsys.readouterr().out
 
 
@@ -100,7 +100,7 @@ def test_the_consent_names_a_watchdog_of_patroni_and_asks_again(tmp_path, monkey
 def locked(folder, servers):
     folder.mkdir(exist_ok=True)
     file = written(folder, {"redis": servers})
-    with locks.of_servers(HostsTarget.of(file, platform_file.read(file))):
+    with locks.lock_servers(HostsTarget.of(file, platform_file.read(file))):
         yield
 
 

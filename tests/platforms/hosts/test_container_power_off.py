@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.injection import driver
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.hosts.podman import CONTAINERS_CONF, STORAGE_CONF
@@ -54,7 +54,7 @@ def test_its_published_port_is_silent_and_it_returns_from_a_crash(published, tmp
         with pytest.raises(TimeoutError):
             socket.create_connection(published, 1)
         if ended_by == "the timer":
-            disconnect()
+            disconnect_all()
             until(lambda: not timer_of(victim).exists(), 120, "the timer has ended", every=0.5)
         else:
             driver.undo_all(target)

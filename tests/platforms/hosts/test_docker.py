@@ -81,7 +81,7 @@ def test_a_round_breaks_the_master_and_reports(file, fault):
 @pytest.mark.parametrize("fault", ["kill", "stop", "pause"])
 def test_the_timer_undoes_a_fault_and_a_sidecar_has_its_network_afterwards(docker, file, fault):
     with in_use(file) as target:
-        [victim] = driver.of(target, "pause", {}).victims("redis/replica")
+        [victim] = driver.create_fault(target, "pause", {}).victims("redis/replica")
         with beside(docker, "sidecar", 0, f"--network=container:{victim.instance}", IMAGE, "sleep", "600"):
             arguments = {"stays_down": True} if fault == "kill" else {}
             [victim] = inject(target, fault, f"redis/={victim.instance}", ttl=10, **arguments).victims
@@ -121,7 +121,7 @@ def test_a_forwarder_does_not_pass_for_the_server(file, monkeypatch):
 
 def test_a_peer_that_uses_the_published_port_spoils_the_proof(docker, file):
     with in_use(file) as target:
-        [victim] = driver.of(target, "pause", {}).victims("redis/replica")
+        [victim] = driver.create_fault(target, "pause", {}).victims("redis/replica")
         port = 7000 + int(victim.instance[1])
         docker(
             "exec",

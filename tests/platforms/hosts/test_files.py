@@ -13,7 +13,7 @@ import yaml
 from chaosblink.instances import Instance, PlatformError, reachable_address, server_name_at
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts import consent, engine, undo_needs
-from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned
+from chaosblink.platforms.hosts.shell import CommandFailed, Host, Shell, shell_assignments
 from chaosblink.system.locations import ROOT
 from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
@@ -64,8 +64,8 @@ def test_a_file_is_all_in_a_cluster_or_all_outside(tmp_path):
 def test_values_stay_text_in_the_shell(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with Shell(Host()) as shell:
-        assert shell.run(f'{assigned(odd=ODD)}printf %s "$odd"') == ODD
-        with pytest.raises(Failed, match="this machine: no"):
+        assert shell.run(f'{shell_assignments(odd=ODD)}printf %s "$odd"') == ODD
+        with pytest.raises(CommandFailed, match="this machine: no"):
             shell.run("echo no; false")
         with pytest.raises(PlatformError, match="the connection was lost"):
             shell.run("exit")
@@ -137,7 +137,7 @@ def test_a_command_of_the_undo_that_would_not_run_is_refused(tmp_path, key, comm
     ],
 )
 def test_only_the_programs_that_a_command_certainly_runs_are_looked_for(command, programs):
-    assert list(undo_needs.programs(command.split())) == programs.split()
+    assert list(undo_needs.programs_run_by(command.split())) == programs.split()
 
 
 def test_accounts_come_from_variables_and_files_and_go_afterwards(tmp_path, caller):
@@ -154,24 +154,24 @@ def test_accounts_come_from_variables_and_files_and_go_afterwards(tmp_path, call
 
 def test_consent_covers_only_the_kinds_of_fault_that_it_listed(tmp_path, capsys):
     with in_use(written(tmp_path, {"redis": process(tmp_path)})) as target:
-        of_an_earlier_release = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+        of_an_earlier_release = [f"{kind}: {server.describe()}" for kind, server in target.servers.values()]
         (target.state / "allowed.json").write_text(json.dumps(of_an_earlier_release))
-        consent.obtain(target, yes=False, kinds=["kill", "isolate"])
+        consent.require_for_faults(target, yes=False, kinds=["kill", "isolate"])
         for kind, words in {"full-disk": "strace, as root", "raised-flag": "also inject: raised-flag"}.items():
             with pytest.raises(PlatformError, match="--yes"):
-                consent.obtain(target, yes=False, kinds=[kind])
+                consent.require_for_faults(target, yes=False, kinds=[kind])
             assert words in capsys.readouterr().out
-            consent.obtain(target, yes=True, kinds=[kind])
-            consent.obtain(target, yes=False, kinds=[kind, "lag"])
+            consent.require_for_faults(target, yes=True, kinds=[kind])
+            consent.require_for_faults(target, yes=False, kinds=[kind, "lag"])
 
 
 def test_consent_lasts_until_a_server_or_a_command_changes(tmp_path):
     with in_use(written(tmp_path, {"redis": process(tmp_path)})) as target:
-        consent.obtain(target, yes=True)
-        consent.obtain(target, yes=False)
+        consent.require_for_faults(target, yes=True)
+        consent.require_for_faults(target, yes=False)
     changed = written(tmp_path, {"redis": process(tmp_path, start="false")})
     with in_use(changed) as target, pytest.raises(PlatformError, match="--yes"):
-        consent.obtain(target, yes=False)
+        consent.require_for_faults(target, yes=False)
 
 
 def test_a_second_command_waits_for_the_first(tmp_path):
@@ -185,7 +185,7 @@ def test_a_second_command_waits_for_the_first(tmp_path):
 )
 def test_a_context_is_followed_to_its_machine(tmp_path, caller, endpoint, machine):
     docker_says(tmp_path, caller, endpoint)
-    assert engine.find({}) == {"engine": "docker", "ssh": machine}
+    assert engine.find_engine({}) == {"engine": "docker", "ssh": machine}
 
 
 def test_podman_behind_the_name_docker_is_followed_to_its_socket(tmp_path, caller):
@@ -193,7 +193,7 @@ def test_podman_behind_the_name_docker_is_followed_to_its_socket(tmp_path, calle
     shutil.copy(tmp_path / "docker", tmp_path / "podman")
     caller("CONTAINER_HOST", "ssh://me@db.test/run/podman/podman.sock")
     socket = "unix:///run/podman/podman.sock"
-    assert engine.find({}) == {"engine": "podman", "ssh": "ssh://me@db.test", "engine_socket": socket}
+    assert engine.find_engine({}) == {"engine": "podman", "ssh": "ssh://me@db.test", "engine_socket": socket}
     with Shell(Host(engine_socket=socket)) as shell:
         assert shell.run("printenv CONTAINER_HOST") == socket
 
@@ -201,7 +201,7 @@ def test_podman_behind_the_name_docker_is_followed_to_its_socket(tmp_path, calle
 def test_an_engine_behind_tcp_is_refused(tmp_path, caller):
     docker_says(tmp_path, caller, "tcp://db.test:2376")
     with pytest.raises(PlatformError, match=r"add `ssh: db\.test`"):
-        engine.find({})
+        engine.find_engine({})
 
 
 def docker_says(folder, caller, text):

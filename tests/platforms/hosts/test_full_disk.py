@@ -66,7 +66,7 @@ def full(way, disk, target, selector):
         with injected(target, "full-disk", selector) as effect:
             assert "real full disk" in effect.proof["victims"][0]["differs"]
             yield
-        assert not re.search("stuck|recover", journal.load(journal.path(target, effect.id)).why)
+        assert not re.search("stuck|recover", journal.load(journal.entry_path(target, effect.id)).why)
         return
     with pytest.raises(OSError, match="No space left"):
         (disk / "filler").write_bytes(bytes(101 << 20))
@@ -257,7 +257,7 @@ def test_only_files_on_the_file_system_of_the_data_fail(disk, tmp_path):
     command = ["sh", "-c", f"exec 3<>{disk}/data 4>>{disk}/log 5>>{tmp_path}/audit; echo; read _"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         server.stdout.readline()
-        files = storage.ask("vault", [server.pid], "plan_full_disk").splitlines()[2:]
+        files = storage.run_disk_function("vault", [server.pid], "plan_full_disk").splitlines()[2:]
     assert files == [f"{disk}/data", f"{disk}/log"]
 
 
@@ -298,9 +298,9 @@ def test_a_postgresql_that_recovers_is_left_alone(disk, tmp_path):
         until(lambda: not pid(), 30, "it has ended")
         start(tmp_path)
         before = until(pid, 30, "it runs")
-        assert storage.ask("postgresql", [before], "recover 15") == "recovering"
+        assert storage.run_disk_function("postgresql", [before], "recover 15") == "recovering"
         (disk / "go").touch()
-        assert storage.ask("postgresql", [before], "recover 60") == "works"
+        assert storage.run_disk_function("postgresql", [before], "recover 60") == "works"
 
 
 @pytest.mark.long
@@ -316,7 +316,7 @@ def test_a_redis_that_loads_its_masters_data_is_left_alone(settings, disk, tmp_p
         replica.replicaof("127.0.0.1", port)
         until(lambda: replica.info()["loading"], 30, "the replica loads")
         fault = {"ended": int(disk.stat().st_mtime) + 1, "hit_pids": before}
-        assert storage.ask("redis", [before], "recover 14", **fault) == "recovering"
+        assert storage.run_disk_function("redis", [before], "recover 14", **fault) == "recovering"
         assert replica.info()["loading"]
         replica.config_set("key-load-delay", 0)
         until(lambda: replica.dbsize() == 2000, 60, "the replica has all keys")

@@ -15,8 +15,8 @@ from chaosblink.injection import driver, on_hosts, timed
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.hosts import reach
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.hosts.shell import script
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.platforms.hosts.shell import load_script
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 from tests.support import user_commands
@@ -87,7 +87,7 @@ def test_check_names_what_a_disk_fault_lacks(file):
     done = chaosblink("check", "--platform", file)
     assert "warning: slow-disk of r1 needs a server that keeps a file open for writing" in done.stdout, done.stderr
     with in_use(file) as target, target.servers["redis-r1"][1].connect() as shell:
-        assert shell.run(f"{script('disk')}\nPATH=/nowhere lacks_disk") == "strace on its host"
+        assert shell.run(f"{load_script('disk')}\nPATH=/nowhere lacks_disk") == "strace on its host"
 
 
 def test_a_slow_disk_delays_flushes(file, writing):
@@ -128,7 +128,7 @@ def test_a_plug_ins_script_gets_a_proof_and_a_timer(file, tmp_path, monkeypatch)
     flag = tmp_path / "it's $a flag"
     with in_use(file) as target:
         effect = inject(target, Flag.name, "redis/replica", ttl=3, path=str(flag))
-        disconnect()
+        disconnect_all()
         assert effect.proof["victims"][0]["evidence"] == "raised"
         until(lambda: not timer_of(effect.victims[0]).exists(), 30, "the timer has ended")
         assert not flag.exists()

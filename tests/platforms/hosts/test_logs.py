@@ -71,8 +71,8 @@ def test_a_relative_path_is_refused(tmp_path):
 
 
 def test_a_flood_keeps_its_beginning_and_its_end_but_no_part_of_a_secret(monkeypatch):
-    monkeypatch.setattr(logs, "KEPT", 1000)
-    kept = logs.cleaned("first\n" + "0123456789\n" * 999 + "last\n01234", ["0123456789"])
+    monkeypatch.setattr(logs, "MAX_KEPT_CHARS", 1000)
+    kept = logs.sanitize("first\n" + "0123456789\n" * 999 + "last\n01234", ["0123456789"])
     assert (kept.split()[0], kept.split()[-1]) == ("first", "last")
     assert len(kept) < 1100
     assert not any(map(str.isdigit, kept))
@@ -83,7 +83,7 @@ def test_the_secret_within_a_header_is_known(tmp_path):
         json.dumps({"": {"Authorization": "Token abc123", "Cookie": "id=xyz789"}})
     )
     secrets = logs.secrets_of({"http-a": Service(files={"headers": str(file)})})
-    assert logs.cleaned("abc123 and xyz789", secrets) == "[left out] and [left out]\n"
+    assert logs.sanitize("abc123 and xyz789", secrets) == "[left out] and [left out]\n"
 
 
 def test_a_server_that_is_down_is_told_from_one_that_does_not_answer(tmp_path):
@@ -118,23 +118,23 @@ def test_a_server_that_is_down_is_told_from_one_that_does_not_answer(tmp_path):
     ],
 )
 def test_the_usual_forms_of_secrets_are_left_out(line):
-    kept = logs.cleaned(f"{line}\nthe next line", [])
+    kept = logs.sanitize(f"{line}\nthe next line", [])
     assert "XX" not in kept
     assert kept.endswith("\nthe next line\n")
-    assert logs.cleaned(kept, []).count("out]") <= kept.count("[left out]")
+    assert logs.sanitize(kept, []).count("out]") <= kept.count("[left out]")
 
 
 @pytest.mark.parametrize("password", ["postgres", "password", "authentic"])
 def test_no_gap_gives_a_weak_password_away(password, monkeypatch):
     monkeypatch.setenv("PGPASSWORD", password)
     usual = '/usr/lib/postgresql/bin/postgres: password authentication failed for "postgres", password_encryption=md5'
-    assert logs.cleaned(f"{usual} password={password}", [password]) == f"{usual} password=[left out]\n"
+    assert logs.sanitize(f"{usual} password={password}", [password]) == f"{usual} password=[left out]\n"
 
 
 @pytest.mark.parametrize("part", ["a", "-", "eyJ-", "token=[", 'token=\\"', "://", "curl ", " "])
 def test_a_long_line_is_cleaned_in_linear_time(part):
     began = time.process_time()
-    logs.cleaned(part * (100_000 // len(part)), [])
+    logs.sanitize(part * (100_000 // len(part)), [])
     assert time.process_time() - began < 3
 
 
@@ -180,11 +180,11 @@ CRASH = """=== REDIS BUG REPORT START: Cut & paste starting from here ===
 )
 def test_only_the_servers_own_messages_are_kept(logged, kept, prefix):
     logged, kept = ("".join(f"{prefix}{line}\n" for line in text.split("\n")) for text in (logged, kept))
-    assert logs.cleaned(logged, []) == kept
+    assert logs.sanitize(logged, []) == kept
 
 
 def test_a_csv_record_keeps_only_its_time_and_message():
     record = (
         f'{AT},"app","shop",7,"[local]",1.2,3,"INSERT",{AT},3/4,0,ERROR,23505,"it failed","XX",,,,,"SELECT\nXX",,,""'
     )
-    assert logs.cleaned(f"{record}\nnext\n", []) == f"{AT} ERROR:  it failed\nnext\n"
+    assert logs.sanitize(f"{record}\nnext\n", []) == f"{AT} ERROR:  it failed\nnext\n"

@@ -9,7 +9,7 @@ import redis
 
 from chaosblink.injection import driver
 from chaosblink.platforms.hosts import process, shell
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.waiting import until
 from tests.support import user_commands
 from tests.support.hosts.over_ssh import file as file
@@ -38,10 +38,10 @@ def test_the_timer_undoes_a_fault_after_the_connection_is_lost(file, fault, tmp_
     """The machine's clock gains the time to live as soon as the file `later` exists."""
     later, read = tmp_path / "later", "read -r since_boot _ </proc/uptime"
     gaining = f"{read}; [ ! -e {later} ] || since_boot=$((${{since_boot%.*}} + 120))"
-    monkeypatch.setattr(process, "script", lambda name: shell.script(name).replace(read, gaining))
+    monkeypatch.setattr(process, "load_script", lambda name: shell.load_script(name).replace(read, gaining))
     with in_use(file) as target:
         effect = inject(target, fault, "redis/replica", ttl=120, **({"stays_down": True} if fault == "kill" else {}))
-        disconnect()
+        disconnect_all()
         assert not answers(hit(target, effect))
         assert effect.t0 == effect.proof["bracket"]["earliest"] < effect.proof["bracket"]["latest"]
         later.touch()
@@ -61,7 +61,7 @@ def test_a_partition_spares_ssh_and_on_request_the_clients(machines, file, tool,
             peer = next(name for name in machines.addresses if name != victim.node)
             until(lambda: answers(victim), 30, "the clients get through")
             assert not answers(victim, machines.inside(peer))
-            disconnect()
+            disconnect_all()
             assert target.lifetime(victim), "a new connection gets through"
         until(lambda: answers(victim, machines.inside(peer)), 30, "the peer gets through again")
         assert "chaosblink" not in machines.rules(victim.node)

@@ -53,7 +53,7 @@ def started(tmp_path):
 
 @pytest.fixture
 def file(tmp_path, started, monkeypatch):
-    monkeypatch.setattr(guardian, "arm", lambda _: None)
+    monkeypatch.setattr(guardian, "start_guardian", lambda _: None)
     entry = {"processes": ["a", "b", "c"], "ready": f"test ! -e {tmp_path}/{{name}}.busy"}
     content = {"servers": {"queue": entry | started("sleep 600", *"abc")}, "groups": {"two": ["a", "c"]}}
     return written(tmp_path, content | {"paths": {"home": {"url": "http://127.0.0.1:1/"}}})

@@ -13,7 +13,7 @@ from chaosblink.faults import FaultError
 from chaosblink.injection import driver
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import lifelines, reach, rules, server, shell
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.waiting import until
 from tests.support.hosts import over_ssh
 from tests.support.servers.redis_servers import SSH_PORT, until_steady
@@ -68,7 +68,9 @@ def lab(machines, tmp_path):
 @pytest.fixture
 def patient_proof(monkeypatch):
     """Give each connection of a partition's proof 5 s, because a busy machine may miss one second."""
-    monkeypatch.setattr(server, "script", lambda name: shell.script(name).replace("timeout 1 bash", "timeout 5 bash"))
+    monkeypatch.setattr(
+        server, "load_script", lambda name: shell.load_script(name).replace("timeout 1 bash", "timeout 5 bash")
+    )
 
 
 def with_container(lab):
@@ -140,7 +142,7 @@ def test_a_floating_address_ends_up_on_the_side_of_the_peers(lab, priority):
         own = call(*lab.on(PEER), "cat", "/sys/class/net/eth0/address")
         until(lambda: own in call(*lab.on("r1"), "ip", "neighbour", "show", floating), 2, "the peer is the owner")
         with pytest.raises(PlatformError, match="would claim its floating address"):
-            reach.check_possible(target.servers[f"redis-{PEER}"][1], {"tool": "iptables", "cuts": "machine"})
+            reach.check_partition_possible(target.servers[f"redis-{PEER}"][1], {"tool": "iptables", "cuts": "machine"})
 
 
 def through_an_agent(lab):
@@ -177,13 +179,13 @@ def through_a_peer(_lab):
 def test_a_new_login_gets_through_a_tunnel_to_undo_the_partition(lab, way):
     with in_use(lab.file(way(lab))) as target, injected(target, "isolate", SELECTOR, clients=False):
         assert not lab.answering(PEER, f"tcp/{lab.victim}/6379")
-        disconnect()
+        disconnect_all()
 
 
 @pytest.mark.long
 def test_a_partition_that_cuts_ssh_ends_by_itself_long_before_its_time(lab, monkeypatch):
     wrong = lifelines.Lifelines([rules.Opening("tcp", near=1)], [lab.victim], [])
-    monkeypatch.setattr(lifelines, "find", lambda _: wrong)
+    monkeypatch.setattr(lifelines, "find_lifelines", lambda _: wrong)
     with in_use(lab.file()) as target:
         with pytest.raises(FaultError, match=r"also cut its ssh connection.*undone, nothing is left"):
             inject(target, "isolate", SELECTOR, ttl=600)
@@ -225,4 +227,4 @@ def test_a_mounts_server_is_spared_or_the_partition_is_refused(machines, tmp_pat
             assert expected in target.cannot("isolate")
         else:
             with target.servers["redis-r1"][1].connect() as connection:
-                assert expected in lifelines.find(connection).openings
+                assert expected in lifelines.find_lifelines(connection).openings

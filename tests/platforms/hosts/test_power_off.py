@@ -45,12 +45,12 @@ def test_a_kill_does_not_pass_as_silence(file):
 
 def test_each_fault_needs_its_own_consent_once(file):
     with in_use(file) as target:
-        consent.obtain(target, yes=True, kinds=["kill", "isolate"])
+        consent.require_for_faults(target, yes=True, kinds=["kill", "isolate"])
         for fault in ("power-off", "delay"):
             with pytest.raises(PlatformError, match="--yes allows it"):
-                consent.obtain(target, yes=False, kinds=[fault])
-            consent.obtain(target, yes=True, kinds=[fault])
-        consent.obtain(target, yes=False, kinds=["power-off", "delay"])
+                consent.require_for_faults(target, yes=False, kinds=[fault])
+            consent.require_for_faults(target, yes=True, kinds=[fault])
+        consent.require_for_faults(target, yes=False, kinds=["power-off", "delay"])
 
 
 @pytest.mark.long

@@ -59,9 +59,9 @@ def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
 def test_a_freeze_that_somebody_else_ends_has_lapsed(file, caller, tmp_path):
     caller("CHAOSBLINK_ROUND", tmp_path)
     with in_use(file) as target, injected(target, "pause", "redis/replica") as effect:
-        ended_early.record(target)
+        ended_early.record_lapsed_faults(target)
         os.kill(effect.victims[0].pid, signal.SIGCONT)
-        ended_early.record(target)
+        ended_early.record_lapsed_faults(target)
     events = [event.data["event"] for event in read_events(tmp_path / "timeline.jsonl") if event.kind == "fault"]
     assert events == ["injecting", "bitten", "lapsed", "reverted", "healed"]
 

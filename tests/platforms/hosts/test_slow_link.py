@@ -13,8 +13,8 @@ import pytest
 from chaosblink.faults.effect import FaultError, Victim
 from chaosblink.faults.slow_link import Delay
 from chaosblink.injection import driver
-from chaosblink.injection.agent import node, partition
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.injection.agent import node, partition, subjects
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.waiting import until
 from tests.support.hosts import over_ssh
 from tests.support.servers import emulated_machine
@@ -82,7 +82,7 @@ def test_a_users_qdisc_is_left_alone(machines, file, own):
 def test_the_timer_ends_it_after_the_connection_is_lost(machines, file, usual_state):
     with in_use(file) as target:
         inject(target, "delay", VICTIM, ttl=60, ms=MS)
-        disconnect()
+        disconnect_all()
         assert delays(machines.addresses[EMULATED]) == 1
         until(lambda: machines.run(STATE) == usual_state, 150, "the timer has ended the fault", every=5)
         assert delays(machines.addresses[EMULATED]) == 0
@@ -126,9 +126,9 @@ def test_a_pod_is_late_except_for_its_node(machines, container, tmp_path, monkey
         words = [*machines.ssh, f"nsenter -n -t {pid} {shlex.join(command)}"]
         return subprocess.run(words, input=typed, capture_output=True, text=True, check=False)
 
-    monkeypatch.setattr(partition, "_inside", inside)
+    monkeypatch.setattr(partition, "_run_inside", inside)
     pods = node.Node("worker", tmp_path, SimpleNamespace(any_process=lambda _: 0), partition.Partition())
-    pods.know(node.Pod(name="box", uid="", component="redis", namespace=""))
+    pods.register(subjects.Pod(name="box", uid="", component="redis", namespace=""))
     fault, victims = Delay(pods, MS), [Victim("box", 0, 0, {})]
     pings = [*machines.inside("r2"), "redis-cli", "-h", container, "ping"]
     talks = f"for _ in $(seq 300); do {shlex.join(pings)}; sleep 1; done"

@@ -5,7 +5,7 @@ import pytest
 from chaosblink.faults import FaultError
 from chaosblink.injection import driver
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.platforms.hosts.target import disconnect_all
 from chaosblink.waiting import until
 from tests.support import user_commands
 from tests.support.servers import docker_daemon
@@ -87,7 +87,7 @@ def states(docker, machine):
 
 
 def logged_out(docker, machine):
-    disconnect()
+    disconnect_all()
     until(lambda: "session-" not in on(docker, machine, "systemctl list-units --type=scope"), 30, "the login ends")
 
 

@@ -36,7 +36,9 @@ def file(tmp_path, caller, monkeypatch):
     (tmp_path / "pid").write_text("0")
     caller("PATH", f"{tmp_path}:{os.environ['PATH']}")
     units = str(tmp_path / "system")
-    monkeypatch.setattr(process, "script", lambda name: shell.script(name).replace("/run/systemd/system/", f"{units}/"))
+    monkeypatch.setattr(
+        process, "load_script", lambda name: shell.load_script(name).replace("/run/systemd/system/", f"{units}/")
+    )
     subprocess.run(["systemctl", "start"], check=True)
     yield written(tmp_path, {"sentinel": {"processes": {"a": "127.0.0.1:1"}, "unit": "db@{name}"}})
     with suppress(ProcessLookupError):

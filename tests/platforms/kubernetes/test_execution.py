@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.api import Away
+from chaosblink.platforms.kubernetes.api import ApiUnavailable
 from tests.support.kubernetes.exec_api import STATUS, STDERR, STDOUT, Answer, ExecApi
 
 
@@ -57,6 +57,6 @@ def test_a_connection_that_breaks_is_one_line(pods: ExecApi) -> None:
         request.transport.abort()
 
     for answers in (resets, _sends(STDOUT + b"half"), _sends(STATUS + b"<html>")):
-        with pytest.raises(Away) as raised:
+        with pytest.raises(ApiUnavailable) as raised:
             pods.output(answers)
         assert "\n" not in str(raised.value)

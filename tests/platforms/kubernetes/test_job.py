@@ -14,9 +14,9 @@ from blinkchamber.cluster import release_suite, values
 from blinkchamber.cluster.release_suite import ReleaseJob, render
 from blinkchamber.lifecycle import cluster_life
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import execution, job
+from chaosblink.platforms.kubernetes import execution, job, run_volume
 from chaosblink.platforms.kubernetes.api import Api, connect
-from chaosblink.platforms.kubernetes.execution import Reader
+from chaosblink.platforms.kubernetes.run_volume import RunVolume
 from chaosblink.runs import jobs
 from tests.support.kubernetes import fake_api
 
@@ -185,7 +185,7 @@ def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     round_one = runs / "20260101-000000-kind" / "postgresql-primary-kill" / "round-01"
     round_one.mkdir(parents=True)
     (round_one / "history.jsonl").write_text("{}\n" * 1000)
-    monkeypatch.setattr(execution, "RUNS", str(runs))
+    monkeypatch.setattr(run_volume, "RUNS_FOLDER", str(runs))
 
     def here(_api: Api, _place: object, command: list[str], output: Any, *_more: object) -> None:
         done = subprocess.run(command, capture_output=True, check=False)
@@ -194,15 +194,16 @@ def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
             raise PlatformError(f"{command[0]} ended with {done.returncode}")
 
     monkeypatch.setattr(execution, "execute", here)
+    monkeypatch.setattr(run_volume, "execute", here)
     return runs
 
 
 def test_a_folder_is_copied_completely_and_removed_from_the_volume(cluster: Any, volume: Path, tmp_path: Path) -> None:
     assert cluster
     assert volume
-    reader = Reader(connect("x"), "reader")
+    reader = RunVolume(connect("x"), "reader")
     assert reader.runs() == ["20260101-000000-kind"]
-    place = reader.bring("20260101-000000-kind", tmp_path / "here")
+    place = reader.download("20260101-000000-kind", tmp_path / "here")
     assert (place / "postgresql-primary-kill" / "round-01" / "history.jsonl").stat().st_size == 3000
     assert reader.runs() == []
     assert [each.name for each in place.parent.iterdir()] == ["20260101-000000-kind"]
@@ -210,9 +211,9 @@ def test_a_folder_is_copied_completely_and_removed_from_the_volume(cluster: Any,
 
 def test_a_copy_that_broke_leaves_the_volume_as_it_was(cluster: Any, volume: Path, tmp_path: Path) -> None:
     assert cluster
-    reader = Reader(connect("x"), "reader")
+    reader = RunVolume(connect("x"), "reader")
     with pytest.raises(PlatformError, match="tar ended with"):
-        reader.bring("20260101-000000-other", tmp_path / "here")
+        reader.download("20260101-000000-other", tmp_path / "here")
     assert list((tmp_path / "here").iterdir()) == []
     assert [each.name for each in volume.iterdir()] == ["20260101-000000-kind"]
 
@@ -225,7 +226,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     judged: list[Path] = []
     monkeypatch.setattr(cluster_life.run_folder, "write_and_print_report", judged.append)
     monkeypatch.setattr(cluster_life.run_folder, "RUNS", tmp_path / "here")
-    monkeypatch.setattr(jobs, "reader", lambda api, _: contextlib.nullcontext(Reader(api, "reader")))
+    monkeypatch.setattr(jobs, "open_run_volume", lambda api, _: contextlib.nullcontext(RunVolume(api, "reader")))
     monkeypatch.setattr(ReleaseJob, "__init__", _named(ReleaseJob.__init__))
     assert cluster_life.Cluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137
     (place,) = judged
@@ -236,7 +237,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
 def _named(made: Any) -> Any:
     def init(self: Any, *arguments: Any, folder: str, **more: Any) -> None:
         made(self, *arguments, folder=folder, **more)
-        (Path(execution.RUNS) / "20260101-000000-kind").rename(Path(execution.RUNS) / folder)
+        (Path(run_volume.RUNS_FOLDER) / "20260101-000000-kind").rename(Path(run_volume.RUNS_FOLDER) / folder)
 
     return init
 

@@ -9,7 +9,7 @@ import yaml
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import kubeconfig
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from tests.support.kubernetes.fake_api import CONTEXT
 
 
@@ -37,14 +37,14 @@ def token(**more):
 def test_a_failed_login_program_is_named_and_nothing_is_requested(api, tmp_path, command, script, said):
     log_in_with(tmp_path, script, command)
     with pytest.raises(PlatformError, match=said):
-        of_context(CONTEXT).uid()
+        api_for_context(CONTEXT).uid()
     assert not api.asked
 
 
 @pytest.mark.usefixtures("api")
 def test_a_login_that_expires_later_says_so(tmp_path):
     log_in_with(tmp_path, f"test ! -e ended && {token(expirationTimestamp='2001-01-01T00:00:00Z')}")
-    cluster = of_context(CONTEXT)
+    cluster = api_for_context(CONTEXT)
     assert cluster.credentials() == {"authorization": "Bearer yours"}
     (tmp_path / "ended").touch()
     with pytest.raises(PlatformError, match="log in to your cloud again"):
@@ -68,13 +68,13 @@ def test_a_waiting_login_programs_code_is_shown_without_a_terminal(tmp_path, mon
     monkeypatch.setattr("sys.stderr", Person())
     waits = "timeout 30 sh -c 'until test -e confirmed; do sleep 0.02; done'"
     log_in_with(tmp_path, f"echo confirm WXYZ >&2; {waits} && {token()}")
-    assert of_context(CONTEXT).credentials() == {"authorization": "Bearer yours"}
+    assert api_for_context(CONTEXT).credentials() == {"authorization": "Bearer yours"}
 
 
 def test_a_refused_token_says_to_log_in_again(api):
     api.acts["GET", "/api/v1/namespaces/kube-system"] = lambda _: (401, {"message": "Unauthorized"})
     with pytest.raises(PlatformError, match="log in again"):
-        of_context(CONTEXT).uid()
+        api_for_context(CONTEXT).uid()
 
 
 def test_a_ca_without_key_identifiers_is_accepted_and_another_is_not(api, tmp_path, monkeypatch):
@@ -98,10 +98,10 @@ def test_a_ca_without_key_identifiers_is_accepted_and_another_is_not(api, tmp_pa
     api._server.socket = context.wrap_socket(api._server.socket, server_side=True)
     address = api.address.replace("http", "https")
     change(tmp_path, "cluster", {"server": address, "certificate-authority": "ca.crt"})
-    assert of_context(CONTEXT).uid() == "cluster-uid"
+    assert api_for_context(CONTEXT).uid() == "cluster-uid"
     change(tmp_path, "cluster", {"server": address, "certificate-authority": "other.crt"})
     with pytest.raises(PlatformError, match="CERTIFICATE_VERIFY_FAILED"):
-        of_context(CONTEXT).uid()
+        api_for_context(CONTEXT).uid()
 
 
 def listed(monkeypatch, *files):
@@ -113,9 +113,9 @@ def listed(monkeypatch, *files):
 def test_a_file_without_entries_is_skipped(tmp_path, monkeypatch, other):
     (tmp_path / "other").write_text(other)
     listed(monkeypatch, tmp_path / "other", tmp_path / "gone", "/dev/null", tmp_path / "kubeconfig", "")
-    assert of_context(CONTEXT).uid() == "cluster-uid"
+    assert api_for_context(CONTEXT).uid() == "cluster-uid"
     with pytest.raises(PlatformError, match=f"there are {CONTEXT}$"):
-        of_context("another")
+        api_for_context("another")
 
 
 @pytest.mark.usefixtures("api")
@@ -125,7 +125,7 @@ def test_the_first_file_wins_and_its_paths_are_relative_to_it(tmp_path, monkeypa
     user = {"tokenFile": "token", "token": "", "exec": None, "auth-provider": None}
     (tmp_path / "own/config").write_text(json.dumps({"users": [{"name": "u", "user": user}]}, indent="\t"))
     listed(monkeypatch, tmp_path / "own/config", tmp_path / "kubeconfig")
-    assert of_context(CONTEXT).credentials() == {"authorization": "Bearer first"}
+    assert api_for_context(CONTEXT).credentials() == {"authorization": "Bearer first"}
 
 
 @pytest.mark.usefixtures("api")
@@ -133,7 +133,7 @@ def test_the_first_file_wins_and_its_paths_are_relative_to_it(tmp_path, monkeypa
 def test_a_file_from_windows_and_a_user_without_settings_work(tmp_path, encoding):
     change(tmp_path, "user", None)
     (tmp_path / "kubeconfig").write_text((tmp_path / "kubeconfig").read_text(), encoding=encoding)
-    assert of_context(CONTEXT).uid() == "cluster-uid"
+    assert api_for_context(CONTEXT).uid() == "cluster-uid"
 
 
 @pytest.mark.usefixtures("api")
@@ -142,7 +142,7 @@ def test_an_empty_variable_means_the_usual_file(tmp_path, monkeypatch):
     (tmp_path / "kubeconfig").rename(tmp_path / ".kube/config")
     monkeypatch.setenv("HOME", str(tmp_path))
     listed(monkeypatch)
-    assert of_context(CONTEXT).uid() == "cluster-uid"
+    assert api_for_context(CONTEXT).uid() == "cluster-uid"
 
 
 @pytest.mark.usefixtures("api")
@@ -151,7 +151,7 @@ def test_a_broken_file_is_named_and_not_quoted(tmp_path, monkeypatch, broken):
     (tmp_path / "broken").write_text(broken)
     listed(monkeypatch, tmp_path / "kubeconfig", tmp_path / "broken")
     with pytest.raises(PlatformError, match=r"/broken .*kubectl config view") as refused:
-        of_context(CONTEXT)
+        api_for_context(CONTEXT)
     assert "hunter2" not in str(refused.value)
 
 
@@ -159,4 +159,4 @@ def test_a_broken_file_is_named_and_not_quoted(tmp_path, monkeypatch, broken):
 def test_a_cluster_without_a_server_is_refused(tmp_path):
     change(tmp_path, "cluster", {"server": ""})
     with pytest.raises(PlatformError, match="its cluster has no server"):
-        of_context(CONTEXT)
+        api_for_context(CONTEXT)

@@ -19,11 +19,11 @@ from blinkchamber.cluster.release_listing import NOWHERE
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.cli import main
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
-from chaosblink.platforms import CONTEXT as CONTEXT_VARIABLE
-from chaosblink.platforms import TARGET, Instance, PlatformError, open_target
+from chaosblink.platforms import CONTEXT_VARIABLE as CONTEXT_VARIABLE
+from chaosblink.platforms import TARGET_VARIABLE, Instance, PlatformError, open_target
 from chaosblink.platforms.kubernetes import api as api_calls
 from chaosblink.platforms.kubernetes import listing, names
-from chaosblink.platforms.kubernetes.api import Api, Away, connect
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, connect
 from chaosblink.waiting import until
 from tests.support.kubernetes import fake_api
 from tests.support.kubernetes.fake_api import CONTEXT
@@ -60,7 +60,7 @@ def test_a_missing_permission_is_named(api: Any, target: ReleaseTarget) -> None:
 def test_an_unreachable_cluster_is_reported_in_one_line(api: Any) -> None:
     api.stop()
     api.start()  # elsewhere
-    with pytest.raises(Away, match="cannot be reached") as refused:
+    with pytest.raises(ApiUnavailable, match="cannot be reached") as refused:
         open_target()
     assert "\n" not in str(refused.value)
 
@@ -74,7 +74,7 @@ def test_a_followed_log_may_be_silent_for_longer_than_a_connection_may_take(
 
     api.acts["GET", "/api/v1/namespaces/identity/pods/zitadel-1/log"] = slow
     monkeypatch.setattr(api_calls, "PATIENCE", (0.2, 5.0))
-    assert list(target.api.lines("identity", "zitadel-1", "identity", follow="true")) == ["spoke at last"]
+    assert list(target.api.log_lines("identity", "zitadel-1", "identity", follow="true")) == ["spoke at last"]
 
 
 def test_a_run_keeps_its_open_target_while_the_api_is_down(
@@ -83,19 +83,19 @@ def test_a_run_keeps_its_open_target_while_the_api_is_down(
     seen = [instance.name for instance in target.instances()]
 
     def away(*_: Any, **__: Any) -> Any:
-        raise Away("nobody answers")
+        raise ApiUnavailable("nobody answers")
 
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {target.name: target})
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._last_opened", {target.name: target})
     monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", away)
     monkeypatch.setattr(target.api, "pods", away)
-    with pytest.raises(Away):
+    with pytest.raises(ApiUnavailable):
         open_target()  # a user gets the error immediately
-    monkeypatch.setenv(names.CLUSTER, "cluster-uid")
+    monkeypatch.setenv(names.CLUSTER_UID_VARIABLE, "cluster-uid")
     assert open_target() is target
     until(lambda: time.monotonic() - target._listing._members[0] > listing.FRESH_S, 5, "the list is old", every=0.05)
     assert [instance.name for instance in target.instances()] == seen
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
-    with pytest.raises(Away):
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._last_opened", {})
+    with pytest.raises(ApiUnavailable):
         open_target()
 
 
@@ -131,7 +131,7 @@ def test_the_command_line_refuses_in_one_line_with_exit_code_2(
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     done = CliRunner().invoke(main, command)
-    assert not {CONTEXT_VARIABLE, TARGET} & os.environ.keys(), "an option of one command reaches the next"
+    assert not {CONTEXT_VARIABLE, TARGET_VARIABLE} & os.environ.keys(), "an option of one command reaches the next"
     assert done.exit_code == 2, done.output
     assert said in done.stderr
     assert len(done.stderr.splitlines()) == 1
@@ -141,14 +141,14 @@ def test_the_command_line_refuses_in_one_line_with_exit_code_2(
 def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
     api: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(names.CLUSTER, "another-uid")
+    monkeypatch.setenv(names.CLUSTER_UID_VARIABLE, "another-uid")
     monkeypatch.setattr("chaosblink.platforms.kubernetes.target._clients", {})
 
     def inside(client_configuration: Any) -> None:
         client_configuration.host = api.address
 
     monkeypatch.setattr("kubernetes.config.load_incluster_config", inside)
-    monkeypatch.setattr(names, "KEPT", tmp_path)
+    monkeypatch.setattr(names, "VOLUME_PATH", tmp_path)
     monkeypatch.setattr(names, "MOUNTED", tmp_path)
     (tmp_path / "values").mkdir()
     (tmp_path / "values" / "values.yaml").write_text("tls: {everywhere: false}")
@@ -156,7 +156,7 @@ def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
     monkeypatch.setenv(BY_ADDRESS, "")
     with pytest.raises(PlatformError, match="not the one that was named"):
         open_target()
-    monkeypatch.setenv(names.CLUSTER, "cluster-uid")
+    monkeypatch.setenv(names.CLUSTER_UID_VARIABLE, "cluster-uid")
     assert open_target().state == tmp_path / "state"
     for seconds, is_shared in ((600, True), (0, False)):
         monkeypatch.setattr("chaosblink.platforms.kubernetes.target._SHARED_S", seconds)
@@ -268,7 +268,7 @@ def test_one_refused_log_does_not_discard_the_other(api: Any, monkeypatch: Any, 
         return [kept]
 
     target = open_target()
-    monkeypatch.setattr(target.api, "lines", lines)
+    monkeypatch.setattr(target.api, "log_lines", lines)
     log = target.log(target.instances("redis")[0])
     assert {*log.splitlines()} == {kept, f"[chaosblink: the {refused} container's log could not be read: 400]"}
 
@@ -315,6 +315,6 @@ ANSWERS = {
 def test_a_malformed_answer_counts_as_no_answer(api: Any, answer: str | bytes) -> None:
     asked = connect("blinkchamber")
     api.acts["GET", "/api/v1/namespaces/kube-system"] = lambda _: (200, answer)
-    with pytest.raises(Away) as raised:
+    with pytest.raises(ApiUnavailable) as raised:
         asked.uid()
     assert "\n" not in str(raised.value)

@@ -15,8 +15,8 @@ import pytest
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.kubernetes import lease
-from chaosblink.platforms.kubernetes.agent_client import digest
-from chaosblink.platforms.kubernetes.api import Away
+from chaosblink.platforms.kubernetes.agent_client import token_sha256
+from chaosblink.platforms.kubernetes.api import ApiUnavailable
 from chaosblink.waiting import until
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/chaosblink/leases/chaosblink-run"
@@ -42,7 +42,7 @@ def told_to_end() -> Iterator[threading.Event]:
 
 
 def _held_by(api: Any, holder: str, renewed: str = FAR_AHEAD) -> None:
-    spec = {"holderIdentity": holder, "leaseDurationSeconds": lease.HELD_S, "renewTime": renewed}
+    spec = {"holderIdentity": holder, "leaseDurationSeconds": lease.DURATION_S, "renewTime": renewed}
     version = int(api.objects[LEASE]["metadata"]["resourceVersion"]) + 1
     api.objects[LEASE] = {"metadata": {"name": "chaosblink-run", "resourceVersion": str(version)}, "spec": spec}
 
@@ -98,7 +98,7 @@ def test_two_runs_of_one_machine_exclude_each_other(api: Any, target: ReleaseTar
 
 
 def test_a_finished_pod_holds_no_lease(api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lease, "HELD_S", 600)
+    monkeypatch.setattr(lease, "DURATION_S", 600)
     pod = "/api/v1/namespaces/chaosblink/pods/chaosblink-run-1-x"
     for there in ({}, {pod: {"status": {"phase": "Failed"}}}):
         _held_by(api, "chaosblink-run-1-x_1")
@@ -125,7 +125,7 @@ def test_a_run_outlives_an_api_that_answers_nonsense(
         with monkeypatch.context() as meanwhile:
             _answers(api, meanwhile, lambda method: asked.append(method) or answer)
             until(lambda: len(asked) > 3, 10, "it goes on renewing")
-            with pytest.raises(Away), open_target().hold():
+            with pytest.raises(ApiUnavailable), open_target().hold():
                 pytest.fail("a second run got in")
         renewed = api.objects[LEASE]["spec"]["renewTime"]
         until(lambda: api.objects[LEASE]["spec"]["renewTime"] > renewed, 10, "the lease is renewed again")
@@ -140,7 +140,7 @@ def test_a_run_whose_answers_are_slow_keeps_its_lease(
     def slow(_: str) -> None:
         time.sleep(0.8 * SHORT_S)
 
-    monkeypatch.setattr(lease, "HELD_S", SHORT_S)
+    monkeypatch.setattr(lease, "DURATION_S", SHORT_S)
     with target.hold():
         _answers(api, monkeypatch, slow)
         with pytest.raises(PlatformError, match="another run holds"), open_target().hold():
@@ -165,7 +165,7 @@ def test_a_run_has_a_token_of_its_own_that_ends_with_it(api: Any, target: Releas
         with target.hold():
             token = (target.state / "agent-token").read_text()
             assert (target.state / "agent-token").stat().st_mode & 0o777 == 0o600
-            assert base64.b64decode(api.objects[TOKEN]["data"]["digest"]).decode() == digest(token)
+            assert base64.b64decode(api.objects[TOKEN]["data"]["digest"]).decode() == token_sha256(token)
             seen.add(token)
         assert api.objects[TOKEN]["data"]["digest"] == ""
         assert not (target.state / "agent-token").exists()

@@ -16,7 +16,7 @@ from blinkchamber.cluster import release_suite, values
 from blinkchamber.lifecycle import cluster_life
 from chaosblink.cli import main
 from chaosblink.history import MAINTENANCE, read_events
-from chaosblink.injection.journal import ROUND
+from chaosblink.injection.round_timeline import ROUND_VARIABLE
 from chaosblink.maintenance import mailbox, steps
 from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api
@@ -31,7 +31,7 @@ PODS = "/api/v1/namespaces/chaosblink/pods"
 def timeline(api, tmp_path, monkeypatch):
     """Give the action a pod's mailbox, and keep it from asking the fake pods."""
     assert api
-    monkeypatch.setenv(ROUND, str(tmp_path))
+    monkeypatch.setenv(ROUND_VARIABLE, str(tmp_path))
     monkeypatch.setattr(mailbox, "IN_POD", tmp_path / "pod")
     monkeypatch.setattr(steps, "mailbox", SimpleNamespace(**vars(mailbox) | {"of_run": lambda: mailbox.IN_POD}))
     monkeypatch.setattr(steps, "_version", lambda *_: "1")

@@ -12,7 +12,7 @@ from blinkchamber.cluster.release_suite import config_map, render
 from blinkchamber.cluster.values import take_over_fields
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import yaml_files
 from tests.support.kubernetes.fake_api import CONTEXT
@@ -97,7 +97,7 @@ VALUES = "/api/v1/namespaces/chaosblink/configmaps/chaosblink-values"
 def applier(api: Any) -> Applier:
     """An applier for a cluster that knows two kinds and has none of the objects."""
     api.objects["/api/v1"] = {"resources": KINDS}
-    return Applier(of_context(CONTEXT))
+    return Applier(api_for_context(CONTEXT))
 
 
 def test_objects_are_applied_in_order_and_removed_in_reverse(api: Any, applier: Applier) -> None:

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes.api import Later, of_context
+from chaosblink.platforms.kubernetes.api import RetryLater, api_for_context
 from chaosblink.platforms.kubernetes.execution import execute
 from tests.support.kubernetes.fake_api import CONTEXT
 
@@ -17,7 +17,7 @@ BUSY = 429, {"message": "Too many requests, please try again later."}
 def answering(api, method, path, retry_after, *answers):
     left = list(answers)
     api.retry_after, api.acts[method, path] = retry_after, lambda _: left.pop(0)
-    return of_context(CONTEXT)
+    return api_for_context(CONTEXT)
 
 
 @pytest.mark.parametrize("method", ["GET", "PATCH", "DELETE"])
@@ -41,5 +41,5 @@ def test_a_throttled_command_is_requested_again(api):
 
 @pytest.mark.parametrize("retry_after", ["3600", "Fri, 31 Dec 2100 23:59:59 GMT", "soon", ""])
 def test_a_long_or_unknown_wait_ends_with_the_apis_words(api, retry_after):
-    with pytest.raises(Later, match="would not get pod shop/orders-0 now: Too many requests"):
+    with pytest.raises(RetryLater, match="would not get pod shop/orders-0 now: Too many requests"):
         answering(api, "GET", POD, retry_after, BUSY).pod("shop", "orders-0")

@@ -6,7 +6,7 @@ import pytest
 
 from chaosblink.components import of
 from chaosblink.faults import FaultError
-from chaosblink.faults.effect import snapshot
+from chaosblink.faults.effect import snapshot_victim
 from chaosblink.faults.pause import Pause
 from chaosblink.injection import driver
 from chaosblink.platforms import PlatformError
@@ -103,7 +103,7 @@ def test_versions_come_from_the_servers(redis_set: ProcessTarget) -> None:
 
 def test_a_paused_replica_has_no_role_and_breaks_redundancy(redis_set: ProcessTarget) -> None:
     redis, pause = of(redis_set, "redis"), Pause(redis_set)
-    effect = pause.inject([snapshot(redis_set, redis_set.named("redis-replica-0"))])
+    effect = pause.inject([snapshot_victim(redis_set, redis_set.named("redis-replica-0"))])
     try:
         assert redis.role(redis_set.named("redis-replica-0")) == ""
         answer = redis.redundant()
@@ -121,5 +121,5 @@ def test_a_silent_sentinel_makes_the_bound_unknown(redis_set: ProcessTarget) -> 
         of(redis_set, "redis").bound()
     assert "sentinel-2" in of(redis_set, "sentinel").redundant().why
     with pytest.raises(FaultError, match="already down"):
-        snapshot(redis_set, redis_set.named("sentinel-2"))
+        snapshot_victim(redis_set, redis_set.named("sentinel-2"))
     redis_set.start(redis_set.named("sentinel-2"))

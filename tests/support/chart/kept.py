@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from chaosblink.platforms.kubernetes.api import Missing
+from chaosblink.platforms.kubernetes.api import NotFound
 
 
 class Kept:
@@ -21,7 +21,7 @@ class Kept:
         if path in self.served:
             return {}
         if path.startswith("/apis/"):
-            raise Missing(what)
+            raise NotFound(what)
         namespace, kind, *named = path.removeprefix("/api/v1/namespaces/").split("/")
         kept = {"secrets": self.secrets, "configmaps": self.maps}[kind]
         key = (namespace, named[0] if named else body["metadata"]["name"])
@@ -29,7 +29,7 @@ class Kept:
             assert key not in kept
             kept[key] = dict(body["data"])
         if key not in kept:
-            raise Missing(what)
+            raise NotFound(what)
         if method == "PATCH":
             kept[key] |= body["data"]
         return {"data": kept[key]}

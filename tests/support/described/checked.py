@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.components import tls
 from chaosblink.platforms.kubernetes import lease, names
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.runs import preflight as tried
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import until
@@ -39,14 +39,14 @@ def check(shop, monkeypatch, tmp_path):
     """Return a function that runs the command on some entries as the suite's pod would."""
     for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
         monkeypatch.setenv(variable, "")
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: of_context(CONTEXT))
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
-    monkeypatch.setattr(names, "KEPT", tmp_path)
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: api_for_context(CONTEXT))
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._last_opened", {})
+    monkeypatch.setattr(names, "VOLUME_PATH", tmp_path)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setenv(DESCRIPTION, str(shop.file))
     shop.file.with_name("granted").touch()
     monkeypatch.setattr(names, "in_pod", lambda: True)
-    monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
+    monkeypatch.setattr(lease, "hold_lease", lambda *_: ExitStack())
     monkeypatch.setattr(tried, "STEADY_WITHIN_S", 0.01)
     monkeypatch.setattr("chaosblink.runs.rule_verdicts.SETTLES_WITHIN_S", 0.01)
     status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}

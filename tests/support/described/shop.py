@@ -11,8 +11,8 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.file.label_selectors import selects
-from chaosblink.platforms.kubernetes import described
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes import file_objects
+from chaosblink.platforms.kubernetes.api import api_for_context
 from tests.support.kubernetes.fake_api import CONTEXT
 
 HERE = "/api/v1/namespaces/shop"
@@ -96,8 +96,10 @@ class Shop:
 
     def used(self, kind):
         """Check the file as `allow` does, and return an entry's containers by pod, and its account."""
-        api, parts = of_context(CONTEXT), platform_file.read(self.file)
-        described.check(api, parts)
-        boxes = {member.instance.name: member.box for member in described.members(api, parts[kind])}
-        held = described.credentials(api, parts[kind])
+        api, parts = api_for_context(CONTEXT), platform_file.read(self.file)
+        file_objects.check_objects_exist(api, parts)
+        boxes = {
+            member.instance.name: member.container_name for member in file_objects.selected_members(api, parts[kind])
+        }
+        held = file_objects.read_account(api, parts[kind])
         return boxes, {name: value.removeprefix(VALUE) for name, value in held.items()}

@@ -54,7 +54,7 @@ def typed(line: str, *codes: int, answer: str = "") -> str:
 
 
 def allow(file: str, *also: str, node: str = NODE) -> None:
-    kubectl("default", "label", "--overwrite", "node", node, f"{names.SUITE_NODE}=true")
+    kubectl("default", "label", "--overwrite", "node", node, f"{names.SUITE_NODE_LABEL}=true")
     typed(
         f"chaosblink allow --context mine --platform {file} --image $IMAGE --yes"
         + "".join(f" --also {a}" for a in also)

@@ -20,7 +20,7 @@ def caller(tmp_path, monkeypatch):
     before = dict(os.environ)
     export("CHAOSBLINK_STATE", tmp_path / "state")
     yield export
-    target.disconnect()
+    target.disconnect_all()
     monkeypatch.undo()
     os.environ.clear()
     os.environ.update(before)

@@ -21,14 +21,15 @@ import pytest
 
 from blinkchamber.node_driver.nodes import Nodes, Uplink
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
-from chaosblink.injection.agent.node import Cgroups, Node
+from chaosblink.injection.agent.cgroups import Cgroups
+from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.injection.agent.server import Permission, RunsToken, application, serve
 from chaosblink.injection.agent.verbs import PodVerbs, Verbs
 from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
-from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, digest
+from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, token_sha256
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -49,7 +50,7 @@ class FakePods:
     proc: Path
     labelled: bool = True
     away: bool = False
-    digest: str = digest(TOKEN)
+    digest: str = token_sha256(TOKEN)
     pods: dict[str, dict[str, Any]] = field(default_factory=dict)
     boxes: list[subprocess.Popen[bytes]] = field(default_factory=list)
 

@@ -6,10 +6,10 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 import chaosblink
-from chaosblink.faults.effect import snapshot
+from chaosblink.faults.effect import snapshot_victim
 from chaosblink.injection import journal
-from chaosblink.injection.agent.node import Pod
-from chaosblink.injection.injection import carry_out
+from chaosblink.injection.agent.subjects import Pod
+from chaosblink.injection.injection import inject_planned
 from tests.support.injection.two_servers import TwoServers, node_of
 from tests.support.user_commands import in_use, inject
 
@@ -20,13 +20,13 @@ def main(place: str, where: str, fault: str, arguments: str) -> None:
             inject(target, fault, "redis/master", **json.loads(arguments))
         return
     pair = TwoServers.of(Path(where))
-    platform, victim = pair, snapshot(pair, pair.victim)
+    platform, victim = pair, snapshot_victim(pair, pair.victim)
     if place == "pod":
         platform = node_of(pair)
-        pod = platform.know(Pod(name="pod", uid="uid", component="redis", namespace="shop", server="redis"))
-        victim = replace(snapshot(platform, pod), place=asdict(platform.subject(pod)))
+        pod = platform.register(Pod(name="pod", uid="uid", component="redis", namespace="shop", server="redis"))
+        victim = replace(snapshot_victim(platform, pod), place=asdict(platform.subject(pod)))
     entry = journal.plan(platform, fault, json.loads(arguments), "", [victim], 120)
-    carry_out(platform, entry, lambda _: None)
+    inject_planned(platform, entry, lambda _: None)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ from blinkchamber.cluster import release_listing
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms.kubernetes import listing
-from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.api import api_for_context
 from tests.support.kubernetes import fake_api
 from tests.support.kubernetes.fake_api import CONTEXT
 from tests.support.kubernetes.fake_cluster import FakeCluster
@@ -24,7 +24,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeClu
         monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
         monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
         monkeypatch.setattr(listing, "FRESH_S", 0.0)
-        monkeypatch.setattr(guardian, "arm", lambda _place: None)
+        monkeypatch.setattr(guardian, "start_guardian", lambda _place: None)
         yield FakeCluster(api)
 
 
@@ -37,4 +37,4 @@ def identity(cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> FakeDeplo
 @pytest.fixture
 def target(cluster: FakeCluster) -> ReleaseTarget:
     assert cluster
-    return ReleaseTarget(of_context(CONTEXT), "blinkchamber", "")
+    return ReleaseTarget(api_for_context(CONTEXT), "blinkchamber", "")

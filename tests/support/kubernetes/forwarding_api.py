@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from aiohttp import web
 from kubernetes import client
 
-from chaosblink.platforms import CONTEXT
+from chaosblink.platforms import CONTEXT_VARIABLE
 from chaosblink.platforms.kubernetes import read_only
 from chaosblink.platforms.kubernetes.api import Api
 from tests.support.claims import free_port
@@ -74,7 +74,7 @@ def serving(monkeypatch, pods, password):
     configuration = client.Configuration(f"http://127.0.0.1:{port}")
     configuration.proxy = None
     monkeypatch.setattr(read_only, "connect", lambda _: Api(configuration, "mine"))
-    monkeypatch.setenv(CONTEXT, "mine")
+    monkeypatch.setenv(CONTEXT_VARIABLE, "mine")
     try:
         yield state
     finally:

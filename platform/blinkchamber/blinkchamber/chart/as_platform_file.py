@@ -20,7 +20,7 @@ from chaosblink import components
 from chaosblink.components.entry import CA
 from chaosblink.instances import SERVICE_GUARANTEES, Instance, Service, authority
 from chaosblink.platforms import Target, in_cluster
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 Entry = dict[str, Any]
 
@@ -72,11 +72,11 @@ def _pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
     assert in_cluster(target)
     first_server = target.member(target.instances(component)[0])
     labels = first_server.workload["spec"]["template"]["metadata"]["labels"]
-    selector = {COMPONENT: component} if labels.get(COMPONENT) == component else labels
+    selector = {COMPONENT_LABEL: component} if labels.get(COMPONENT_LABEL) == component else labels
     location: Entry = {
         "namespace": first_server.namespace,
         "selector": ",".join(f"{label}={value}" for label, value in selector.items()),
-        "container": first_server.box,
+        "container": first_server.container_name,
     }
     if keys := {name: file.name for name, file in files.items() if name != CA}:
         location |= {"secret": chart_names.SECRETS, "keys": keys}

@@ -18,7 +18,7 @@ from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import OneLineErrorGroup
 from chaosblink.cli.options import Duration, one_line_errors_for, progress_printer, set_env_during_command
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import TARGET
+from chaosblink.platforms import TARGET_VARIABLE
 from chaosblink.system.terminal import use_utf8
 
 DEFAULT_CONTEXT = "kind-blinkchamber"
@@ -62,7 +62,7 @@ upstream_option = click.option(
 def main() -> None:
     """Deploy BlinkChamber on a Kubernetes cluster, or remove it."""
     use_utf8()
-    set_env_during_command(click.get_current_context(), TARGET, "kubernetes")  # values are checked for it
+    set_env_during_command(click.get_current_context(), TARGET_VARIABLE, "kubernetes")  # values are checked for it
 
 
 @main.command()

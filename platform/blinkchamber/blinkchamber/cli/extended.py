@@ -26,7 +26,7 @@ from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
 from chaosblink.cli import cluster_commands, conformance_command, run_commands, watch_command
 from chaosblink.cli.options import Duration, progress_printer
-from chaosblink.platforms import TARGET, PlatformError, open_target
+from chaosblink.platforms import TARGET_VARIABLE, PlatformError, open_target
 
 SUBJECTS = {
     "Common options": ("--keep",),
@@ -62,7 +62,7 @@ def _invoke_engine(command: click.Command, **options: Any) -> None:
 
 def _target() -> str:
     """Return the value of --target, which the option has put into the environment."""
-    return os.environ.get(TARGET, "local")
+    return os.environ.get(TARGET_VARIABLE, "local")
 
 
 @_extends(run_commands.run, subjects=SUBJECTS)

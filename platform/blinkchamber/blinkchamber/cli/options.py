@@ -14,7 +14,7 @@ import click
 
 from blinkchamber.cli import completion
 from chaosblink.cli.options import context_option, export_option_as
-from chaosblink.platforms import DEFAULT_NAME, TARGET, PlatformError
+from chaosblink.platforms import DEFAULT_NAME, TARGET_VARIABLE, PlatformError
 
 PLACES = ("local", "kind", "kubernetes")
 """Where a BlinkChamber can run."""
@@ -23,7 +23,7 @@ _target_option = click.option(
     type=click.Choice(PLACES),
     expose_value=False,
     is_eager=True,
-    callback=export_option_as(TARGET),
+    callback=export_option_as(TARGET_VARIABLE),
     help="Where the platform runs [default: local, or kubernetes with --context]; kind is the context kind-<name>.",
 )
 _name_option = click.option(
@@ -94,7 +94,7 @@ def _overrides(
 
     chosen = chart_values.from_options(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
-    local = os.environ.get(TARGET, "local") == "local"
+    local = os.environ.get(TARGET_VARIABLE, "local") == "local"
     # Refuse a webhook at `localhost` unless the Alertmanager shares this machine's network. Only root can give a
     # local server a network namespace of its own.
     host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))

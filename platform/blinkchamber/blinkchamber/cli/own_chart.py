@@ -13,7 +13,7 @@ import click
 
 from chaosblink.cli import run_commands
 from chaosblink.cli.options import progress_printer
-from chaosblink.platforms import TARGET, PlatformError
+from chaosblink.platforms import TARGET_VARIABLE, PlatformError
 
 _OPTIONS: dict[str, dict[str, Any]] = {
     "--chart": {"metavar": "CHART", "help": "Install this Helm chart on a new kind cluster, and test it."},
@@ -67,7 +67,7 @@ def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
 
     if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands.was_typed(name)]:
         raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")
-    if run_commands.was_typed("target") and os.environ[TARGET] != "kind":
+    if run_commands.was_typed("target") and os.environ[TARGET_VARIABLE] != "kind":
         raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
     if not chart_choices["chart"]:
         raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")

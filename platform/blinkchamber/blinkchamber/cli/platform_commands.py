@@ -21,7 +21,7 @@ from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held,
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.system.locations import PLATFORM
 
 
@@ -223,7 +223,7 @@ def restore_drill(name: str) -> None:
 
     target = open_target(name)
     all_right = True
-    with holding(target):  # keeps other runs away
+    with exclusive_use(target):  # keeps other runs away
         for result in drill(target):
             all_right &= result.right
             written = result.back + result.missing

@@ -17,7 +17,7 @@ from blinkchamber.cli.options import name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 
 
 @click.command()
@@ -115,9 +115,9 @@ def load(
 
     if worker_of:
         from blinkchamber.load import run_workers
-        from chaosblink.platforms.kubernetes.api import of_this_pod
+        from chaosblink.platforms.kubernetes.api import api_for_this_pod
 
-        run_workers.serve(of_this_pod(), open_target(name), worker_of)
+        run_workers.serve(api_for_this_pod(), open_target(name), worker_of)
         return
     if mix not in measure.mixes():
         raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
@@ -155,7 +155,7 @@ def _find_knee(target: Target, step_s: float, mix: str) -> None:
     from chaosblink.runs import run_folder
 
     run_folder.check_can_write_runs()
-    with holding(target):  # keeps other runs away
+    with exclusive_use(target):  # keeps other runs away
         folder = run_folder.reserve_folder("load")
         file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress_printer())
     click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")

@@ -23,7 +23,7 @@ from blinkchamber.components.edge import Edge
 from blinkchamber.components.postgresql import PASSWORDS
 from blinkchamber.locations import CHART
 from chaosblink.components.entry import CA as CA_FILE
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.names import NAMESPACE
 from chaosblink.system import yaml_files
 
@@ -177,7 +177,7 @@ def _authority_in_use(api: Api) -> str | None:
 
 def has_api_group(api: Api, group: str) -> bool:
     """Return whether the cluster has this group of its API, such as `cert-manager.io/v1`."""
-    with suppress(Missing):
+    with suppress(NotFound):
         api.ask(f"look for {group}", f"/apis/{group}")
         return True
     return False
@@ -187,7 +187,7 @@ def secret_or_none(api: Api, namespace: str, name: str) -> dict[str, bytes] | No
     """Return a Secret's values; None if there is no such Secret."""
     try:
         return api.secret(namespace, name)
-    except Missing:
+    except NotFound:
         return None
 
 
@@ -200,7 +200,7 @@ def put_secret(api: Api, namespace: str, name: str, values: dict[str, bytes], ki
 def _ca(api: Api, namespace: str) -> str | None:
     try:
         return api.config_map(namespace, CA).get("ca.crt")
-    except Missing:
+    except NotFound:
         return None
 
 
@@ -212,7 +212,7 @@ def put_ca(api: Api, namespace: str, pem: str) -> None:
 def put_webhook_ca(api: Api, bundle: str) -> None:
     """Make the API server trust the injector under these CAs (PEM in base64); no error without its webhook."""
     webhook = {"name": "vault.hashicorp.com", "clientConfig": {"caBundle": bundle}}
-    with suppress(Missing):
+    with suppress(NotFound):
         api.ask("change the CA of the injector's webhook", WEBHOOK, "PATCH", {"webhooks": [webhook]})
 
 

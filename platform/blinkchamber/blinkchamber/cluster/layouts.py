@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 NAME = "app.kubernetes.io/name"
 
@@ -25,7 +25,7 @@ class PodLayout(NamedTuple):
 PRODUCTS = (
     PodLayout({NAME: "vault", "component": "server"}, "vault", "vault"),  # vault-helm 0.34.1
     PodLayout({NAME: "openbao", "component": "server"}, "vault", "openbao"),  # openbao-helm 0.29.2
-    PodLayout({NAME: "zitadel", COMPONENT: "start"}, "identity", "zitadel"),  # zitadel-charts 9.34.0
+    PodLayout({NAME: "zitadel", COMPONENT_LABEL: "start"}, "identity", "zitadel"),  # zitadel-charts 9.34.0
     # Mailu's chart 2.7.1 uses the same component labels as our own mail servers, but the suite has no clients for it.
     PodLayout({NAME: "mailu"}, component="", container=""),
 )
@@ -36,5 +36,5 @@ def layout_for(labels: Mapping[str, str]) -> PodLayout:
     for layout in PRODUCTS:
         if layout.labels.items() <= labels.items():
             return layout
-    component = labels.get(COMPONENT, "")
-    return PodLayout({COMPONENT: component}, component=component, container=component)
+    component = labels.get(COMPONENT_LABEL, "")
+    return PodLayout({COMPONENT_LABEL: component}, component=component, container=component)

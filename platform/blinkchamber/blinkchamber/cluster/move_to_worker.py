@@ -25,9 +25,9 @@ from chaosblink import components
 from chaosblink.history import NOTHING_DONE_PREFIX
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
-from chaosblink.injection.journal import ROUND
+from chaosblink.injection.round_timeline import ROUND_VARIABLE
 from chaosblink.platforms import PlatformError, open_target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 from chaosblink.waiting import Timeout, until
 
 __all__ = ["before_experiment_control"]
@@ -42,12 +42,12 @@ MOVED_S = 60.0
 @contextmanager
 def outside_the_round() -> Iterator[None]:
     """Record no events inside this block, because preparations are not part of a round."""
-    folder = os.environ.pop(ROUND, None)  # faults record their events in the folder that this variable names
+    folder = os.environ.pop(ROUND_VARIABLE, None)  # faults record their events in the folder that this variable names
     try:
         yield
     finally:
         if folder:
-            os.environ[ROUND] = folder
+            os.environ[ROUND_VARIABLE] = folder
 
 
 def before_experiment_control(context: Experiment, victim: str, fault: str = "kill", **_: Any) -> None:  # noqa: ARG001
@@ -60,7 +60,7 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             return
         target = open_target()
         component = components.of(target, victim.partition("/")[0])
-        with holding(target), outside_the_round():  # `holding` keeps other runs away
+        with exclusive_use(target), outside_the_round():  # `holding` keeps other runs away
             inject(target, fault, victim)
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)

@@ -25,7 +25,7 @@ def on_a_worker(victim: str) -> bool:
         if not in_cluster(target):
             raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
         placed = [each for each in resolve(target, victim) if each.node]
-        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
+        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.get_node(target.api, each.node))]
     if unsuitable:
         logger.warning(f"{', '.join(unsuitable)} ({victim}) is on the control plane; kill it so that another one leads")
     return not unsuitable

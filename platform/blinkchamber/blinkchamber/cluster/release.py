@@ -32,7 +32,7 @@ from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
+from chaosblink.platforms.kubernetes.api import CORE, Json, NotFound, api_for_context
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
@@ -107,7 +107,7 @@ class Release:
     """The release on one cluster. All methods raise PlatformError with one line that includes the next step."""
 
     def __init__(self, context: str, progress: Progress) -> None:
-        self.api = of_context(context)
+        self.api = api_for_context(context)
         self._progress = progress
         self._helm = helm.Helm(context, NAMESPACE, RELEASE)
 
@@ -198,7 +198,7 @@ class Release:
         self.helm_status()  # refuses a release of another chart
         with self._helm_action("uninstall") as client:
             client.uninstall(within)
-        with suppress(Missing):  # Helm leaves the pod of its test
+        with suppress(NotFound):  # Helm leaves the pod of its test
             self.api.ask("delete the test's pod", f"{CORE}/namespaces/database/pods/platform-test", "DELETE")
         wait_or_fail(lambda: not pods(self.api), within, "no pod is left", every=0.5)
         if purge:
@@ -216,7 +216,7 @@ class Release:
     def _test_log(self) -> list[str]:
         """Return the log of the test's pod, because Helm looks for it only in the release's own namespace."""
         try:
-            return list(self.api.lines("database", "platform-test", "test"))
+            return list(self.api.log_lines("database", "platform-test", "test"))
         except PlatformError:
             return []
 
@@ -294,10 +294,10 @@ class Release:
         labels = {}
         try:
             self.api.namespace(namespace)
-        except Missing:
+        except NotFound:
             level = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"
             labels = dict([chart_names.PART_OF, (POD_SECURITY, level)])
-        return labels | ({names.LABEL: names.ALLOWED} if allow_chaos else {})
+        return labels | ({names.CHAOS_LABEL: names.ALLOWED} if allow_chaos else {})
 
     def _apply_webhook(self, chosen: dict[str, Any]) -> None:
         """Create the injector's webhook before Helm does, but owned by Helm.

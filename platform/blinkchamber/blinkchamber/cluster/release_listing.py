@@ -18,9 +18,9 @@ from blinkchamber.cluster import layouts, watched
 from blinkchamber.cluster.layouts import PodLayout
 from blinkchamber.components import ALL
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
-from chaosblink.platforms.kubernetes.listing import Listing, Member, Workload, ready, why_not_ready
-from chaosblink.platforms.kubernetes.listing import workload as readiness
+from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, ApiUnavailable, Json
+from chaosblink.platforms.kubernetes.listing import Listing, Member, Workload, is_pod_ready, why_not_ready
+from chaosblink.platforms.kubernetes.listing import workload_status as readiness
 
 PORTS = {name: kind.port for name, kind in ALL.items()}
 """Each component's port, unless its container declares another."""
@@ -44,7 +44,7 @@ def namespaces(api: Api) -> tuple[str, ...]:
 def _can_read(api: Api, namespace: str) -> bool:
     try:
         api.namespace(namespace)
-    except Away:
+    except ApiUnavailable:
         raise
     except PlatformError:
         return False
@@ -157,5 +157,5 @@ def unready(api: Api) -> list[str]:
     return [
         f"{pod['metadata']['namespace']}/{why_not_ready(pod)}"
         for pod in pods(api)
-        if pod["status"].get("phase") != "Succeeded" and not ready(pod)
+        if pod["status"].get("phase") != "Succeeded" and not is_pod_ready(pod)
     ]

@@ -23,13 +23,13 @@ from blinkchamber.cluster import values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
+from chaosblink.platforms.interface import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
-from chaosblink.platforms.kubernetes.allowing import Progress, all_or_nothing, label
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
-from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.allowing import Progress, all_or_nothing, set_chaos_label
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
+from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
-from chaosblink.platforms.kubernetes.manifests import Applier, in_suite
+from chaosblink.platforms.kubernetes.manifests import Applier, metadata_in_suite
 from chaosblink.system import subject
 from chaosblink.system.environment import SUMMARY_FOLLOWS, WORKER_PODS
 
@@ -59,7 +59,7 @@ def render(template: str, **variables: Any) -> list[Json]:
 
 def config_map(name: str, content: dict[str, str]) -> dict[str, Any]:
     """Return a ConfigMap in the suite's namespace."""
-    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": in_suite(name), "data": content}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata_in_suite(name), "data": content}
 
 
 def guard(api: Api) -> None:
@@ -67,12 +67,12 @@ def guard(api: Api) -> None:
     for namespace in namespaces(api):
         try:
             labels = api.namespace(namespace)["metadata"].get("labels", {})
-        except Missing:
+        except NotFound:
             raise PlatformError(
                 f"cluster {api.cluster} has no namespace {namespace}: the platform is not deployed there; "
                 "for servers of your own, add --platform FILE"
             ) from None
-        if labels.get(names.LABEL) != names.ALLOWED:
+        if labels.get(names.CHAOS_LABEL) != names.ALLOWED:
             raise PlatformError(
                 f"namespace {namespace} of cluster {api.cluster} does not allow chaos; "
                 f"its operator can allow it: {names.allow_command(api.cluster)}"
@@ -83,11 +83,11 @@ def command_options(name: str) -> str:
     """Return the options that select this cluster; in a pod of the suite, those of the user who started it."""
     if names.in_pod():
         return os.environ.get("CHAOSBLINK_OPTIONS", "")
-    kind = os.environ.get(TARGET, "local")
+    kind = os.environ.get(TARGET_VARIABLE, "local")
     options = [f"--target {kind}"]
     if name != DEFAULT_NAME:
         options.append(f"--name {name}")
-    if context := os.environ.get(CONTEXT):
+    if context := os.environ.get(CONTEXT_VARIABLE):
         options.append(f"--context {context}")
     return " ".join(options)
 
@@ -97,7 +97,7 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
 
     `nightly` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot continue.
     """
-    _, nodes = nodes_by_use(api)
+    _, nodes = reserved_and_other_nodes(api)
     tls, certificate = agent_certificates.as_secrets()
     cluster = {"nodes": nodes, "platform_namespaces": namespaces(api), "openshift": api.is_openshift()}
     suite_namespace, *others = render("release", image=image, certificate=certificate, **cluster)
@@ -121,14 +121,14 @@ def disallow(api: Api, progress: Progress) -> None:
     """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
     # Only the objects' names matter for the removal, so the variables are placeholders.
     objects = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
-    objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": in_suite("chaosblink-nightly")})
+    objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata_in_suite("chaosblink-nightly")})
     allowing.disallow(api, progress, objects, namespaces(api))
 
 
 def _label(api: Api, namespace: str) -> None:
     try:
-        label(api, namespace, names.ALLOWED)
-    except Missing:
+        set_chaos_label(api, namespace, names.ALLOWED)
+    except NotFound:
         raise PlatformError(
             f"cluster {api.cluster} has no namespace {namespace}: deploy the platform there first "
             f"({SCRIPTS}/deploy-umbrella.sh install --context {api.cluster})"

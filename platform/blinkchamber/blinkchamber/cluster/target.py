@@ -29,7 +29,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.names import in_pod
-from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
+from chaosblink.platforms.kubernetes.target import KubernetesTarget, open_or_reuse
 from chaosblink.system import limits, text_files
 from chaosblink.system.state import state_root, write_private
 
@@ -49,7 +49,7 @@ def open_release(name: str) -> KubernetesTarget:
         _guard_once(api)
         return ReleaseTarget(api, name, command_options(name))
 
-    return opened(name, guarded)
+    return open_or_reuse(name, guarded)
 
 
 _guard_once = lru_cache(maxsize=1)(guard)
@@ -79,7 +79,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     """The pods of the Helm release."""
 
     def __init__(self, api: Api, name: str, options: str) -> None:
-        state = names.KEPT / "state" if in_pod() else state_of(api.cluster)
+        state = names.VOLUME_PATH / "state" if in_pod() else state_of(api.cluster)
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         super().__init__(api, name, options, state, ReleaseListing(api))
         _copy_edge_configuration(api, state)
@@ -114,7 +114,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def ca_file(self) -> Path:
         """PEM file of the platform's CA."""
         if in_pod():
-            return names.mounted("ca", "ca.crt")
+            return names.mounted_file("ca", "ca.crt")
         path = self.state / "ca.crt"
         _write_if_changed(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
         return path
@@ -138,7 +138,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def secret_file(self, name: str) -> Path:
         if in_pod():
-            return names.mounted("secrets", name)
+            return names.mounted_file("secrets", name)
         secrets = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
         if name not in secrets:
             self._raise_no_secret(name)

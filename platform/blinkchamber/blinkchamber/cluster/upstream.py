@@ -27,9 +27,9 @@ from blinkchamber.cluster.release_listing import PART_OF
 from blinkchamber.cluster.values import read_deployed
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError, one_line
-from chaosblink.platforms.kubernetes.allowing import existing
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, of_context
-from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
+from chaosblink.platforms.kubernetes.allowing import get_if_exists
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, api_for_context
+from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
 from chaosblink.system.locations import PLATFORM
@@ -88,7 +88,7 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
 
 def install(context: str, after: bool, within: int, progress: Progress) -> None:
     """Install or upgrade the products that come before or after our own release. `within` is in seconds for each."""
-    api = of_context(context)
+    api = api_for_context(context)
     # Compute the values of all products first, so that a missing one stops the installation at its start.
     chosen = [(release, _values_for_cluster(api, release)) for release in releases()]
     for release, values in chosen:
@@ -105,7 +105,7 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
 
     Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
     """
-    api = of_context(context)
+    api = api_for_context(context)
     revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=f"owner=helm,{PART_OF}")["items"]
     installed = {(each["metadata"]["namespace"], each["metadata"]["labels"]["name"]) for each in revisions}
     for release in releases():
@@ -151,7 +151,9 @@ def _unready(api: Api, release: Json) -> str:
         pods = api.pods(release["namespace"])
     except PlatformError:
         return ""
-    reasons = [why_not_ready(pod) for pod in pods if pod["status"].get("phase") != "Succeeded" and not ready(pod)]
+    reasons = [
+        why_not_ready(pod) for pod in pods if pod["status"].get("phase") != "Succeeded" and not is_pod_ready(pod)
+    ]
     return f"; not ready: {'; '.join(reasons)}" if reasons else ""
 
 
@@ -167,7 +169,7 @@ def _install_definitions(api: Api, address: str) -> None:
     except httpx.HTTPError as error:
         raise PlatformError(f"{address}: {one_line(error)} (--upstream needs the internet)") from None
     wanted = [each for each in yaml_files.load_all(text) if each]
-    Applier(api).apply([each for each in wanted if existing(api, each) is None])
+    Applier(api).apply([each for each in wanted if get_if_exists(api, each) is None])
     kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
     wait_or_fail(
         lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5

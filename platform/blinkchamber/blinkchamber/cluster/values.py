@@ -18,8 +18,8 @@ from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import laid_over, merged
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.allowing import existing
-from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json
+from chaosblink.platforms.kubernetes.allowing import get_if_exists
+from chaosblink.platforms.kubernetes.api import CORE, REPLACE_PATCH, Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import yaml_files
 
@@ -39,7 +39,7 @@ def read_deployed(api: Api) -> dict[str, Any]:
 
 def mounted() -> dict[str, Any]:
     """Return the release's values inside a pod of the test suite, which has them as a mounted file."""
-    file = names.mounted("values", "values.yaml")
+    file = names.mounted_file("values", "values.yaml")
     return deepcopy(_parsed(file, file.stat().st_mtime_ns))
 
 
@@ -72,13 +72,13 @@ def take_over_fields(applier: Applier, objects: list[Json]) -> None:
     """
     api = applier.api
     for each in objects:
-        metadata = (existing(api, each) or {}).get("metadata", {})
+        metadata = (get_if_exists(api, each) or {}).get("metadata", {})
         before = metadata.get("managedFields", [])
         after = with_one_manager(before, HELM)
         if after != before:
             change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
             what = f"take over {each['kind']} {each['metadata']['name']}"
-            api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE)
+            api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE_PATCH)
 
 
 def with_one_manager(entries: list[Json], name: str) -> list[Json]:

@@ -6,8 +6,8 @@ from blinkchamber.chart.chart_names import is_kind
 from blinkchamber.chart.chart_values import Values, complete, laid_over
 from blinkchamber.cluster.release_listing import PART_OF
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 NAMESPACE = f"{CORE}/namespaces/blinkchamber"
 RECORD = "vault-product"
@@ -16,7 +16,7 @@ RECORD = "vault-product"
 
 def volumes(api: Api) -> list[Json]:
     """Return the volumes of our chart's Vault, by their labels: Vault's own chart uses the same names."""
-    selector = f"{PART_OF},{COMPONENT}=vault"
+    selector = f"{PART_OF},{COMPONENT_LABEL}=vault"
     return list(api.ask("list Vault's volumes", f"{NAMESPACE}/persistentvolumeclaims", labelSelector=selector)["items"])
 
 
@@ -46,5 +46,5 @@ def with_product(api: Api, chosen: Values) -> Values:
 def _recorded(api: Api) -> str:
     try:
         return str(api.ask("read Vault's product", f"{NAMESPACE}/configmaps/{RECORD}")["data"]["product"])
-    except Missing:
+    except NotFound:
         return ""

@@ -9,7 +9,7 @@ import threading
 from contextlib import suppress
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes.api import Api, Away, Json
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, Json
 
 
 class Watched:
@@ -45,10 +45,10 @@ class Watched:
     def _until_changed(self, version: str) -> None:
         """Return as soon as the list may be out of date, or when nobody has used it during a whole watch."""
         try:
-            with suppress(Away):  # the API is unreachable for now, so a later use may watch again
+            with suppress(ApiUnavailable):  # the API is unreachable for now, so a later use may watch again
                 while self._used:
                     self._used = False
-                    is_unchanged = self.api.stays(self._what, self._path, version)  # blocks for one watch
+                    is_unchanged = self.api.stays_unchanged(self._what, self._path, version)  # blocks for one watch
                     if not is_unchanged:
                         return
         except PlatformError:

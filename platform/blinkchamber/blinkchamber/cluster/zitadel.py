@@ -17,10 +17,10 @@ from blinkchamber.cluster.release_suite import render
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, listing
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 from chaosblink.waiting import Timeout, until
 
 NAMESPACE = "blinkchamber"
@@ -51,8 +51,8 @@ def set_up(api: Api, values: Json, within: int) -> str:
 def keep_admin_token(api: Api) -> None:
     """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
     namespace, _ = ADMINISTRATOR
-    for pod in filter(listing.ready, api.pods(namespace)):
-        if pod["metadata"].get("labels", {}).get(COMPONENT) == "identity":
+    for pod in filter(listing.is_pod_ready, api.pods(namespace)):
+        if pod["metadata"].get("labels", {}).get(COMPONENT_LABEL) == "identity":
             container = (namespace, pod["metadata"]["name"], "identity")
             if token := output_of(api, container, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
                 generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
@@ -79,7 +79,7 @@ def _run_in_pod(api: Api, values: Json, request: Json, within: int) -> str:
     applier = Applier(api)
     applier.apply(objects)
     try:
-        _until_ready(api, (NAMESPACE, name), lambda: listing.ready(api.pod(NAMESPACE, name)), within)
+        _until_ready(api, (NAMESPACE, name), lambda: listing.is_pod_ready(api.pod(NAMESPACE, name)), within)
         return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(request)}\n".encode(), WITHIN_S)
     finally:
         applier.remove(objects)
@@ -103,10 +103,12 @@ def _restart_servers(api: Api, within: int) -> None:
 def _restart(api: Api, place: tuple[str, str], within: int) -> None:
     """Restart a StatefulSet, given as namespace and name, and wait for its pods."""
     try:
-        changes.restart(api, "StatefulSet", *place)
-    except Missing:
+        changes.restart_workload(api, "StatefulSet", *place)
+    except NotFound:
         return  # this server is not deployed
-    _until_ready(api, place, lambda: listing.workload(changes.workload(api, "StatefulSet", *place)).whole, within)
+    _until_ready(
+        api, place, lambda: listing.workload_status(changes.get_workload(api, "StatefulSet", *place)).whole, within
+    )
 
 
 def _until_ready(api: Api, place: tuple[str, str], ready: Callable[[], Any], within: int) -> None:
@@ -116,5 +118,5 @@ def _until_ready(api: Api, place: tuple[str, str], ready: Callable[[], Any], wit
         until(ready, within, name, every=0.5)
     except Timeout:
         pods = [pod for pod in api.pods(namespace) if pod["metadata"]["name"].startswith(name)]
-        why = "; ".join(listing.why_not_ready(pod) for pod in pods if not listing.ready(pod)) or "it has no pod"
+        why = "; ".join(listing.why_not_ready(pod) for pod in pods if not listing.is_pod_ready(pod)) or "it has no pod"
         raise PlatformError(f"{namespace}/{name} was not ready within {within} s ({why})") from None

@@ -25,7 +25,7 @@ from chaosblink.components.tls import lenient
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.names import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 WITHIN_S = 15.0
 NAME = "app.kubernetes.io/name"
@@ -104,7 +104,9 @@ BUDGETS = "apis/policy/v1:poddisruptionbudgets"
 def budgets(target: Target, component: str) -> list[Json]:
     """Return a component's PodDisruptionBudgets: one, or for Redis one per set."""
     found = [
-        one for one in listed(target, BUDGETS) if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component
+        one
+        for one in listed(target, BUDGETS)
+        if one["spec"]["selector"]["matchLabels"].get(COMPONENT_LABEL) == component
     ]
     assert found, f"{component} has no budget"
     return found

@@ -20,7 +20,7 @@ from blinkchamber.faults import vdso
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.faults import Card, Traits
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, int_argument, with_instances
 from chaosblink.platforms import Instance
 from chaosblink.system import processes
 from chaosblink.waiting import until
@@ -43,7 +43,7 @@ class ClockJump:
 
     def __init__(self, target: LocalTarget, seconds: int = 300) -> None:
         self._target = target
-        self._seconds = whole_number("clock-jump: seconds", seconds, -YEAR_S, YEAR_S)
+        self._seconds = int_argument("clock-jump: seconds", seconds, -YEAR_S, YEAR_S)
         if abs(self._seconds) <= 2 * TOLERANCE_S:
             raise FaultError(f"clock-jump: {seconds} s cannot be proven; jump by more than {2 * TOLERANCE_S} s")
 
@@ -51,7 +51,7 @@ class ClockJump:
         """Shift the clock of the victims' processes and return once each victim tells the wrong time."""
         asked = time.monotonic_ns()
         proofs = []
-        for victim, instance in pairs(self._target, victims):
+        for victim, instance in with_instances(self._target, victims):
             if instance.component not in CLOCKS:
                 raise FaultError(f"{instance.name} cannot be asked for its time; choose one of {', '.join(CLOCKS)}")
             for pid in self._target.processes(instance):

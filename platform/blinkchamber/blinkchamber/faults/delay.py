@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.local import network
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, int_argument, with_instances
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
@@ -32,7 +32,7 @@ class Delay:
 
     def __init__(self, target: Breakable, ms: int = 100) -> None:
         self._target = target
-        self._ms = whole_number("delay: ms", ms, 1, 2000)
+        self._ms = int_argument("delay: ms", ms, 1, 2000)
         self._sidecar = Sidecar(target, str(Path(__file__).with_name("delay_line.py")))
 
     @staticmethod
@@ -44,7 +44,9 @@ class Delay:
     def inject(self, victims: list[Victim]) -> Effect:
         """Delay the victims' packets and return once a round trip to each takes that long."""
         asked = time.monotonic_ns()
-        proofs = [victim.life | self._start_delay(instance) for victim, instance in pairs(self._target, victims)]
+        proofs = [
+            victim.life | self._start_delay(instance) for victim, instance in with_instances(self._target, victims)
+        ]
         return Effect("delay", victims, asked, {"asked": asked, "ms": self._ms, "victims": proofs})
 
     def revert(self, effect: Effect) -> None:

@@ -16,7 +16,7 @@ class _InDataFolders(LocalVerbs):
     """Fails all writes to a server's data folder, unless the engine has a more exact plan for that product."""
 
     def _plan_full_disk(self, instance: Instance) -> FullDiskPlan:
-        if storage.of_product(instance.component):
+        if storage.product_functions(instance.component):
             return super()._plan_full_disk(instance)
         data = self._target.state.resolve() / "instances" / instance.name / "data"
         caveat_for_report = "On a real full disk, overwrites still succeed, and new files fail too."

@@ -15,7 +15,7 @@ from typing import Any
 from blinkchamber.chart import chart_names
 from blinkchamber.faults import scale
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.faults.pods import Departures, delete, workloads
+from chaosblink.faults.pods import Departures, delete_victim, workloads_of
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.waiting import until
@@ -37,7 +37,7 @@ class InjectorDown(scale.Rescaling):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return identity's pods with the injector's state; FaultError for other victims or an incomplete injector."""
         victims = super().victims(selector, seed)
-        kinds_and_namespaces = [workload[:2] for workload in workloads(victims)]
+        kinds_and_namespaces = [workload[:2] for workload in workloads_of(victims)]
         if kinds_and_namespaces != [("Deployment", "identity")]:
             raise FaultError("injector-down: only identity's pods use the injector")
         return scale.record(self._target.api, NAMESPACE, chart_names.INJECTOR, victims)
@@ -51,7 +51,7 @@ class InjectorDown(scale.Rescaling):
         begun = time.monotonic_ns()
         departures = Departures(self._target, victims)  # notes when each pod begins to terminate
         for victim in victims:
-            delete(self._target, victim)
+            delete_victim(self._target, victim)
         departures.until_gone()
         replacements = until(
             lambda: self._replacements(victims, before), REPLACEMENT_S, "another pod is refused or made", every=0.2
@@ -74,7 +74,7 @@ class InjectorDown(scale.Rescaling):
         scale.scale(api, recorded.namespace, recorded.name, 0)
 
         def away() -> bool:
-            deployment = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
+            deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
             return not scale.pods_of(api, deployment) and endpoints(api) == 0
 
         until(away, scale.SCALED_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
@@ -95,8 +95,8 @@ class InjectorDown(scale.Rescaling):
         return {"refused": refused, "made": made} if refused or made else {}
 
     def _deployment(self, victims: list[Victim]) -> Json:
-        ((_, namespace, name),) = workloads(victims)
-        return changes.workload(self._target.api, "Deployment", namespace, name)
+        ((_, namespace, name),) = workloads_of(victims)
+        return changes.get_workload(self._target.api, "Deployment", namespace, name)
 
 
 def endpoints(api: Api) -> int:

@@ -15,7 +15,7 @@ from chaosblink.faults.effect import Effect, Fault, Needs
 from chaosblink.instances import Instance
 
 if TYPE_CHECKING:
-    from chaosblink.injection.staged import Staging
+    from chaosblink.injection.staged import StagedPlan
 
 
 class LocalDriver(faults.Driver):
@@ -38,10 +38,10 @@ class LocalDriver(faults.Driver):
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         """Return the object that injects and reverts a fault; `ttl` is its longest duration in seconds."""
         if replacement := _replacement(name):
-            return faults.made(name, replacement, self.target, arguments)
+            return faults.create_from_class(name, replacement, self.target, arguments)
         return super().fault(name, arguments, ttl)
 
-    def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
+    def staged(self, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
         """Break the leader `old`, and react when the servers' logs show a chosen stage of the failover."""
         from blinkchamber.faults.staged import by_logs  # slow to import, and undoing a fault does not need it
 

@@ -17,7 +17,7 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.injection import journal
-from chaosblink.injection.agent.partition import Places
+from chaosblink.injection.agent.partition import AddressesByName
 from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms.kubernetes.agent_client import Agent
 
@@ -48,7 +48,7 @@ class NodeFault(AgentFault):
             wanted = {"name": nodes[0]}
         # The driver answers with the node's container and its start time, in the form of a victim.
         (content,) = self._target.host().ask("lifetimes", {"pods": [wanted]}).result
-        node = journal.victim_of(content)
+        node = journal.victim_from_json(content)
         node_name = node.instance
         on_node = [instance.name for instance in self._target.instances() if instance.node == node_name]
         return [replace(node, instance=name) for name in on_node or [node_name]]
@@ -60,7 +60,7 @@ class NodeFault(AgentFault):
         entries = [{**proof, "instance": victim.instance, "node": victim.place["name"]} for victim in victims]
         return replace(effect, fault=WHOLE_NODE + self._name, proof={**effect.proof, "victims": entries})
 
-    def _peers(self, victims: list[Victim]) -> Places:  # noqa: ARG002
+    def _peers(self, victims: list[Victim]) -> AddressesByName:  # noqa: ARG002
         """Return no peers, because a node is cut off from everything."""
         return {}
 

@@ -22,7 +22,7 @@ from chaosblink.platforms.hosts import rules
 class _BridgePort(LocalNetwork):
     """One victim's port on the bridge."""
 
-    def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
+    def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
         """Prepare the loss of this share of the packets. On the bridge, it always applies to both directions."""
         self._lose = partial(network.lose_packets, self._target.layout, self.instance, percent)
 

@@ -12,11 +12,11 @@ import time
 from dataclasses import asdict, dataclass, replace
 
 from blinkchamber.cluster.target import ReleaseTarget
-from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
-from chaosblink.faults.pods import PodFault, workloads
+from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
+from chaosblink.faults.pods import PodFault, workloads_of
 from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import APPS, Api, Json
-from chaosblink.platforms.kubernetes.listing import ready, workload
+from chaosblink.platforms.kubernetes.listing import is_pod_ready, workload_status
 from chaosblink.waiting import until
 
 SCALED_S = 90.0
@@ -62,9 +62,9 @@ class Scale(Rescaling):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the pods of one complete Deployment; FaultError for anything else."""
         victims = super().victims(selector, seed)
-        (kind, namespace, name), *others = workloads(victims)
+        (kind, namespace, name), *others = workloads_of(victims)
         if kind != "Deployment" or others:
-            chosen = ", ".join(each.name for each in workloads(victims))
+            chosen = ", ".join(each.name for each in workloads_of(victims))
             raise FaultError(f"scale: one Deployment at a time, not {chosen}")
         return record(self._target.api, namespace, name, victims)
 
@@ -82,7 +82,7 @@ class Scale(Rescaling):
         ]
         proof = {
             "victims": [{"instance": one.instance, "uid": one.place["uid"], "beside": new_uid} for one in victims],
-            "bracket": bracket(asked, answered),  # the fault began between these times
+            "bracket": time_bracket(asked, answered),  # the fault began between these times
             "workload": recorded.name,
             "ready_before": recorded.replicas,
             "ready_after": len(ready_pods),
@@ -92,7 +92,7 @@ class Scale(Rescaling):
 
     def _pods_once_grown(self, recorded: Recorded) -> list[Json]:
         """Return the ready pods once they are the old ones plus one; an empty result before."""
-        deployment = changes.workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
+        deployment = changes.get_workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
         ready_pods = serving(pods_of(self._target.api, deployment))
         uids = {pod["metadata"]["uid"] for pod in ready_pods}
         has_grown = uids > set(recorded.pods.values()) and len(ready_pods) == recorded.replicas + 1
@@ -104,8 +104,8 @@ def record(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[V
 
     FaultError if it is incomplete: something else is changing it, and reverting would restore a wrong number.
     """
-    deployment = changes.workload(api, "Deployment", namespace, name)
-    readiness = workload(deployment)
+    deployment = changes.get_workload(api, "Deployment", namespace, name)
+    readiness = workload_status(deployment)
     pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in serving(pods_of(api, deployment))}
     if not readiness.whole or len(pods) != readiness.wanted:
         raise FaultError(f"{name} has {len(pods)} of {readiness.wanted} pods ready: another change is in progress")
@@ -127,7 +127,7 @@ def pods_of(api: Api, deployment: Json) -> list[Json]:
 
 def serving(pods: list[Json]) -> list[Json]:
     """Return the pods that are ready and not terminating."""
-    return [pod for pod in pods if ready(pod) and not ending(pod)]
+    return [pod for pod in pods if is_pod_ready(pod) and not ending(pod)]
 
 
 def ending(pod: Json) -> bool:
@@ -137,7 +137,7 @@ def ending(pod: Json) -> bool:
 
 def left(api: Api, recorded: Recorded) -> list[str]:
     """Return the differences from the record: desired number, ready pods, and pods that are still terminating."""
-    deployment = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
+    deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
     wanted = deployment["spec"].get("replicas", 1)
     pods = pods_of(api, deployment)
     lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if ending(pod)]

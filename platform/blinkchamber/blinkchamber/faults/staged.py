@@ -1,8 +1,8 @@
 """Breaks a leader on a local platform, and reacts within milliseconds when its failover reaches a chosen stage.
 
 A stage, such as `detected` or `promoting`, shows as a line in a server's log. The reaction either ends the first fault
-or injects a second one; `Staging` says which. Electors are servers of another component that decide about the failover,
-such as Redis's Sentinels.
+or injects a second one; `StagedPlan` says which. Electors are servers of another component that decide about the
+failover, such as Redis's Sentinels.
 
 `staging.then` is REVERT or the second fault's name, and `staging.whom` is its victim's role. Every fault is written
 to a journal before it is injected, and a guardian process undoes it if this process dies.
@@ -19,21 +19,21 @@ from collections.abc import Callable, Iterator
 
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components
-from chaosblink.faults.effect import Effect, FaultError, snapshot
+from chaosblink.faults.effect import Effect, FaultError, snapshot_victim
 from chaosblink.faults.pause import Pause
 from chaosblink.history import STAGE_DETECTED, STAGE_ELAPSED, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.injection import driver, guardian, journal
-from chaosblink.injection.injection import carry_out, inject
+from chaosblink.injection.injection import inject, inject_planned
 from chaosblink.injection.staged import (
     FOLLOWER,
     REVERT,
-    WITHIN_S,
-    Staging,
-    record,
+    STAGE_TIMEOUT_S,
+    StagedPlan,
+    record_stage,
     second_victim,
     wait_until_due,
 )
-from chaosblink.injection.stages import Sighting, electors_of, peers_of
+from chaosblink.injection.stages import StageSighting, electors_of, peers_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.recording import traits
 from chaosblink.waiting import Timeout, until
@@ -61,7 +61,7 @@ class Failover:
         }
         self._matched: Counter[tuple[str, str]] = Counter()  # how many patterns of a stage a server has logged
         self._unfinished: dict[str, bytes] = {}  # each server's last line, if it has no end yet
-        self.seen: dict[str, Sighting] = {}
+        self.seen: dict[str, StageSighting] = {}
 
     def __enter__(self) -> Failover:
         watched = [*electors_of(self._target, self._old), *peers_of(self._target, self._old), self._old]
@@ -75,10 +75,10 @@ class Failover:
     def __exit__(self, *_error: object) -> None:
         self._opened.close()
 
-    def until(self, stage: str, within: float) -> Sighting:
+    def until(self, stage: str, within: float) -> StageSighting:
         """Wait for a stage; PlatformError, with the stages that were seen, if it does not come `within` seconds."""
 
-        def reached() -> Sighting | None:
+        def reached() -> StageSighting | None:
             for instance, line in self._new_lines():
                 self._read(instance, line)
             return self.seen.get(stage)
@@ -107,7 +107,7 @@ class Failover:
             if next_pattern.search(line):
                 self._matched[key] += 1
                 if self._matched[key] == len(patterns):
-                    self.seen[stage] = Sighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
+                    self.seen[stage] = StageSighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
 
     def _may_log(self, stage: str, instance: Instance) -> bool:
         """Return whether a line of this server can mean this stage now: servers log similar lines when they start."""
@@ -130,16 +130,16 @@ def logged_at(line: str) -> int:
     return now - int(age_s * 1e9) if age_s < OLDEST_S else now
 
 
-def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Effect:
+def by_logs(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
         first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
         end_first = _ending(target, first, old) if staging.then == REVERT else None
         with _realtime_priority():
             if staging.stage == STAGE_ELAPSED:  # no stage in the logs, but a time after the first fault
-                sighting = Sighting(STAGE_ELAPSED, old, "the fault", first.t0)
+                sighting = StageSighting(STAGE_ELAPSED, old, "the fault", first.t0)
             else:
-                sighting = failover.until(staging.stage, WITHIN_S)
+                sighting = failover.until(staging.stage, STAGE_TIMEOUT_S)
             due_at = wait_until_due(sighting, staging)
             if end_first:
                 end_first()
@@ -147,11 +147,11 @@ def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) ->
                 victim = old
             else:
                 victim = second_victim(target, staging.whom, old, failover.seen)
-                second = carry_out(target, planned[victim.name], arm=lambda _armed_already: None)
+                second = inject_planned(target, planned[victim.name], arm=lambda _armed_already: None)
                 reacted_at = second.proof.get("signalled", second.t0)
-    record(staging, sighting, victim, due_at, reacted_at)
+    record_stage(staging, sighting, victim, due_at, reacted_at)
     if end_first:  # the slow rest of the undo, and its entry in the journal
-        driver.undo(target, journal.path(target, first.id))
+        driver.undo(target, journal.entry_path(target, first.id))
     return first
 
 
@@ -161,7 +161,7 @@ def _ending(target: LocalTarget, effect: Effect, victim: Instance) -> Callable[[
 
 
 @contextlib.contextmanager
-def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
+def _planned(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
     """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
     possible = [] if staging.then == REVERT else peers_of(target, old)
     # The only peer will be the new leader, so the only followers that remain are the electors.
@@ -173,17 +173,17 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
     try:
         for each in possible:
             selector = f"{each.component}/{staging.whom}"
-            victims = [snapshot(target, each)]
+            victims = [snapshot_victim(target, each)]
             entries[each.name] = journal.plan(
                 target, staging.then, traits.at_a_stage(staging.then), selector, victims, ttl
             )
-            guardian.arm(journal.path(target, entries[each.name].id))
+            guardian.start_guardian(journal.entry_path(target, entries[each.name].id))
         yield entries
     finally:
         for entry in entries.values():
-            entry_file = journal.path(target, entry.id)
-            with journal.exclusive(entry_file):
-                was_not_injected = journal.load(entry_file).status == "planned" and not driver.traces(target, entry)
+            entry_file = journal.entry_path(target, entry.id)
+            with journal.lock_entry(entry_file):
+                was_not_injected = journal.load(entry_file).status == "planned" and not driver.residue_of(target, entry)
                 if was_not_injected:
                     journal.update(entry_file, status="reverted", why="it was not needed")
 

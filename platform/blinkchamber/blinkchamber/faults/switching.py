@@ -7,9 +7,9 @@ import time
 from chaosblink import components
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
-from chaosblink.injection.stages import check_successor, successor
+from chaosblink.injection.stages import check_successor, wait_for_successor
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.holding import holding
+from chaosblink.platforms.holding import exclusive_use
 
 
 def leader_of(component: str) -> str:
@@ -29,11 +29,11 @@ def leader_of(component: str) -> str:
 
 def switch_over(target: Target, selector: str) -> tuple[str, str, float]:
     """Have a leader hand over; return the old and the new leader and the seconds between them."""
-    with holding(target):  # keeps other runs away
+    with exclusive_use(target):  # keeps other runs away
         check_successor(target, selector)
         effect = inject(target, "switchover", selector)
         old = effect.victims[0]
-        new = successor(target, selector, old.instance)
+        new = wait_for_successor(target, selector, old.instance)
         took = (time.monotonic_ns() - effect.t0) / 1e9  # t0 is when the leader was asked
         rollback(target)
     return old.instance, new, took

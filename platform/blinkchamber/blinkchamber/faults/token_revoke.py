@@ -18,11 +18,11 @@ from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import scale
 from chaosblink import components
-from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
-from chaosblink.faults.pods import state, workloads
+from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
+from chaosblink.faults.pods import pod_state_of, workloads_of
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import changes, names
-from chaosblink.platforms.kubernetes.api import APPLY, CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import APPLY_PATCH, CORE, Api, Json, NotFound
 from chaosblink.waiting import until
 
 NAMESPACE, PLACE = "identity", "account"
@@ -45,7 +45,7 @@ class TokenRevoke(scale.Rescaling):
         """Return all identity pods with the state of their account and Deployment; FaultError for other victims."""
         victims = super().victims(selector, seed)
         api = self._target.api
-        if workloads(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY)]:
+        if workloads_of(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY)]:
             raise FaultError("token-revoke: only identity logs in to Vault with the token of its pods")
         with_deployment = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
         if len(victims) != scale.recorded_of(with_deployment).replicas:
@@ -79,14 +79,14 @@ class TokenRevoke(scale.Rescaling):
             return not still_accepted
 
         until(refused, REFUSED_S, "Vault refuses every revoked token", every=0.5)
-        if gone := [victim.instance for victim in victims if state(self._target, victim) != "there"]:
+        if gone := [victim.instance for victim in victims if pod_state_of(self._target, victim) != "there"]:
             raise FaultError(f"token-revoke: {', '.join(gone)} was replaced meanwhile, and has a valid token")
         proof = {
             "victims": [
                 {"instance": one.instance, "uid": one.place["uid"], "admitted_before": True, "refused_after": True}
                 for one in victims
             ],
-            "bracket": bracket(asked, answered),  # the fault began between these times
+            "bracket": time_bracket(asked, answered),  # the fault began between these times
             "account": {"revoked": before["uid"], "now": self._account_uid()},
         }
         return Effect("token-revoke", victims, asked, proof)
@@ -99,7 +99,7 @@ class TokenRevoke(scale.Rescaling):
         if not self._account_uid():
             apply_account(api, NAMESPACE, before["body"])
         if self._pods_with_revoked_token(victims):
-            changes.restart(api, *workloads(victims)[0])
+            changes.restart_workload(api, *workloads_of(victims)[0])
         until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
@@ -112,7 +112,7 @@ class TokenRevoke(scale.Rescaling):
         if self._account_uid() == victims[0].place[PLACE]["uid"]:
             return []
         recorded = scale.recorded_of(victims)
-        pods = {name: changes.pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
+        pods = {name: changes.get_pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
         return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
@@ -141,7 +141,7 @@ def account(api: Api, namespace: str, name: str) -> Json | None:
     """Return a service account; None if there is none with this name."""
     try:
         return api.ask(f"get service account {namespace}/{name}", _account_path(namespace, name))
-    except Missing:
+    except NotFound:
         return None
 
 
@@ -173,4 +173,4 @@ def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) 
     name = body["metadata"]["name"]
     query = {"fieldManager": names.RUN_ACCOUNT, "force": "true"} | ({"dryRun": "All"} if rehearse else {})
     what = f"apply service account {namespace}/{name}"
-    api.ask(what, _account_path(namespace, name), "PATCH", body, APPLY, **query)
+    api.ask(what, _account_path(namespace, name), "PATCH", body, APPLY_PATCH, **query)

@@ -14,10 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 from blinkchamber.cluster.target import ReleaseTarget
-from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
 from chaosblink.faults.pods import Departures, PodFault
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.agent_client import Reply, keep_contact
+from chaosblink.platforms.kubernetes.agent_client import Reply, start_heartbeat
 from chaosblink.waiting import Timeout, until
 
 UPGRADE = "upgrade"
@@ -51,20 +51,20 @@ class Upgrade(PodFault):
         """Upgrade and return once it has had its effect and every pod of the release is ready."""
         departures = Departures(self._target, victims)  # notes when each pod begins to terminate
         before = self._running(victims)
-        keep_contact(self._target.host())  # the driver undoes its faults if it no longer hears from us
+        start_heartbeat(self._target.host())  # the driver undoes its faults if it no longer hears from us
         asked = time.monotonic_ns()
         (release,) = self._ask(UPGRADE, victims, departures).result["proof"]["victims"]
         details = {"release": release, **self._arguments}
         departures.poll()
-        all_stayed = departures.staying() == victims
+        all_stayed = departures.not_yet_terminating() == victims
         if all_stayed and (added := sorted(self._running(victims) - before)):
             stayed = [{"instance": one.instance, "uid": one.place["uid"], "beside": added} for one in victims]
-            proof = {"victims": stayed, "bracket": bracket(asked, time.monotonic_ns())}
+            proof = {"victims": stayed, "bracket": time_bracket(asked, time.monotonic_ns())}
             return Effect(UPGRADE, victims, asked, proof | details)
         try:
             departures.until_gone()
         except Timeout:
-            raise FaultError(f"upgrade: it did not replace {', '.join(departures.left())}") from None
+            raise FaultError(f"upgrade: it did not replace {', '.join(departures.still_existing())}") from None
         return Effect(UPGRADE, victims, departures.t0, departures.proof() | details)
 
     def revert(self, effect: Effect) -> None:

@@ -4,7 +4,7 @@ Only kind clusters are created and removed. A command runs as a Job in the clust
 
 `overrides` are the user's values for the Helm chart. The agents are the pods that inject faults, and the node driver
 is a process on this machine that breaks whole kind nodes. `creator` names the CI job that runs this command, if any.
-The API's errors: `Away` if it is unreachable, and its subclass `Later` if it is only busy.
+The API's errors: `ApiUnavailable` if it is unreachable, and its subclass `RetryLater` if it is only busy.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
 from blinkchamber.node_driver.nodes import state_name
-from chaosblink.platforms import CONTEXT, TARGET, PlatformError
+from chaosblink.platforms import CONTEXT_VARIABLE, TARGET_VARIABLE, PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, RetryLater, connect, selected_context
 from chaosblink.runs import run_folder
 from chaosblink.runs.jobs import follow
 from chaosblink.system.interrupts import undisturbed
@@ -46,7 +46,7 @@ KIND = "kind"
 
 def selected_cluster(name: str) -> Cluster | None:
     """Return the cluster in which the platform runs; None where it runs beside this process."""
-    where = os.environ.get(TARGET, "local")
+    where = os.environ.get(TARGET_VARIABLE, "local")
     return None if where == "local" or names.in_pod() else Cluster(name, where)
 
 
@@ -90,7 +90,7 @@ class Cluster:
                         f"--target kind --name {self.name}`, or choose another name: `export CHAOSBLINK_PLATFORM=NAME`"
                     )
                 creator.record(self.state)
-                variables = images.variables(context_of(self.name), overrides, progress)
+                variables = images.variables(selected_context(self.name), overrides, progress)
                 # Wait only for the nodes. Kubernetes' own pods start while the images are built.
                 run_script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **variables)
         except filelock.Timeout:
@@ -120,9 +120,9 @@ class Cluster:
         self._refuse_foreign()
         try:
             self._exists()
-        except Later:
+        except RetryLater:
             raise  # it answers, and is only busy
-        except Away:
+        except ApiUnavailable:
             progress(f"cluster kind-{self.name} cannot be reached; removing what is left of it")
             self.down()
 
@@ -130,7 +130,7 @@ class Cluster:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
         rolls_back = arguments[0] == "rollback"
         if rolls_back:
-            for line in undo_left(context_of(self.name)):  # a node that is still down could not run the Job
+            for line in undo_left(selected_context(self.name)):  # a node that is still down could not run the Job
                 click.echo(line)
         api = self._opened()
         driver = node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
@@ -195,7 +195,7 @@ class Cluster:
 
     def _refuse_foreign(self, *accepted: str) -> None:
         """Raise PlatformError if the kind cluster's name, or the selected context, leads to another cluster."""
-        if (context := os.environ.get(CONTEXT, "")) not in ("", f"kind-{self.name}"):
+        if (context := os.environ.get(CONTEXT_VARIABLE, "")) not in ("", f"kind-{self.name}"):
             raise PlatformError(f"--target kind means the context kind-{self.name}, not {context}: leave out --context")
         kind_cluster_owner(self.name, *accepted)
 
@@ -203,10 +203,10 @@ class Cluster:
         """Return whether the cluster answers; False if it has no context, and Away if it is unreachable."""
         try:
             connect(self.name).uid()
-        except Away as error:
-            if self.kind != KIND or isinstance(error, Later):
+        except ApiUnavailable as error:
+            if self.kind != KIND or isinstance(error, RetryLater):
                 raise
-            raise Away(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
+            raise ApiUnavailable(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
         except PlatformError:
             return False
         return True

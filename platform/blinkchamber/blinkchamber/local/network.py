@@ -230,13 +230,13 @@ def inode(node: str) -> int:
 def partition(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
     """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
     spared = "" if clients else host_address(layout)
-    drops = [rules.on_bridge(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
+    drops = [rules.bridge_drop_rule(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
     _add_rules(layout, drops, instance.name)
 
 
 def lose_packets(layout: Layout, instance: Instance, percent: int) -> None:
     """Drop and count a random share of the frames to and from an instance."""
-    drops = [rules.on_bridge(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
+    drops = [rules.bridge_drop_rule(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
     _add_rules(layout, drops, instance.name + LOSS)
 
 

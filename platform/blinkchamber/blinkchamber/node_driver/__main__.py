@@ -25,8 +25,8 @@ from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.platforms.kubernetes.api import Api, of_context
-from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.api import Api, api_for_context
+from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 from chaosblink.system import child_process
 from chaosblink.system.state import write_private
 
@@ -37,7 +37,7 @@ def main() -> int:
     try:
         nodes = open_nodes(cluster_of(context))
         with alone(nodes.name), tempfile.TemporaryDirectory() as tls:  # `alone`: one driver for each cluster
-            asyncio.run(_serve(nodes, of_context(context), Path(tls)))
+            asyncio.run(_serve(nodes, api_for_context(context), Path(tls)))
     except filelock.Timeout:
         print(f"another run breaks nodes of {context} from this machine; wait for it to end", file=sys.stderr)
         return 2
@@ -51,7 +51,7 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
     """Serve until the process that started this one has ended. `tls` is a folder for the agents' certificate."""
     for name, content in api.secret(names.NAMESPACE, names.AGENT_TLS).items():
         write_private(tls / name, content)
-    suite_nodes, _ = nodes_by_use(api)  # the run itself is on these, so they are never victims
+    suite_nodes, _ = reserved_and_other_nodes(api)  # the run itself is on these, so they are never victims
     admission = Admission(nodes, frozenset(suite_nodes))
 
     def admit(asked: dict[str, object]) -> Machine:

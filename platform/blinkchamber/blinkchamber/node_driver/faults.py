@@ -20,7 +20,7 @@ from blinkchamber.chart.chart_names import KIND_PREFIX
 from blinkchamber.cluster.release import Release, overridden
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.nodes import Nodes
-from chaosblink.faults import Driver, made
+from chaosblink.faults import Driver, create_from_class
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of
 from chaosblink.faults.isolate import Isolate
 from chaosblink.platforms import Instance
@@ -47,11 +47,11 @@ class HostDriver(Driver):
 def of_node(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
     """Return the node fault of that name; FaultError for an unknown name or argument."""
     if name == UPGRADE:
-        return made(name, UpgradeRelease, target, arguments)
+        return create_from_class(name, UpgradeRelease, target, arguments)
     classes: dict[str, Callable[..., Fault]] = {"kill": KillNode, "pause": PauseNode, "isolate": Isolate}
     if name not in classes:
         raise FaultError(f"{name} is not a node fault; there are {', '.join(classes)}")
-    return made(name, classes[name], target, arguments)
+    return create_from_class(name, classes[name], target, arguments)
 
 
 class KillNode:

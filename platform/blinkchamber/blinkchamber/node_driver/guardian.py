@@ -15,7 +15,7 @@ from chaosblink.injection import guardian
 
 def arm(entry_file: Path) -> None:
     """Start a guardian for a journaled fault, and return once it watches."""
-    guardian.arm(entry_file, (sys.executable, "-P", "-m", __name__))
+    guardian.start_guardian(entry_file, (sys.executable, "-P", "-m", __name__))
 
 
 if __name__ == "__main__":

@@ -20,8 +20,8 @@ import filelock
 import psutil
 
 from blinkchamber.chart.chart_names import kind_cache
-from chaosblink.injection.agent.node import Subject, Subjects
-from chaosblink.injection.agent.partition import Network, Partition, replace_table
+from chaosblink.injection.agent.partition import NetworkNamespace, Partition, replace_table
+from chaosblink.injection.agent.subjects import Subject, Subjects
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.system.state import state_root
@@ -177,11 +177,13 @@ class Uplink(Partition):
     INTERFACE = "eth0"
     """The only external interface of a kind node."""
 
-    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
+    def cut(
+        self, network: NetworkNamespace, inbound: bool, outbound: bool, also_spared: list[str] | None = None
+    ) -> None:
         """Drop and count every packet that enters or leaves the node; its pods can still reach each other."""
         if also_spared:
             raise PlatformError("the isolation of a node cannot spare any address")
-        replace_table(network, [rules.of_uplink(rules.directions(inbound, outbound), self.INTERFACE)])
+        replace_table(network, [rules.uplink_partition_table(rules.directions(inbound, outbound), self.INTERFACE)])
 
 
 class Nodes(Subjects[Machine]):

@@ -27,10 +27,10 @@ from blinkchamber.cluster.target import state_of
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.own_chart.images import Images, script
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import CONTEXT, TARGET
+from chaosblink.platforms import CONTEXT_VARIABLE, TARGET_VARIABLE
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Api, of_context
-from chaosblink.platforms.kubernetes.changes import set_aside
+from chaosblink.platforms.kubernetes.api import CORE, Api, api_for_context
+from chaosblink.platforms.kubernetes.changes import is_reserved_for_suite
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report.wording import counted
 from chaosblink.system.environment import for_tools
@@ -61,7 +61,7 @@ class KindCluster:
 
     @cached_property
     def api(self) -> Api:
-        return of_context(self.context)
+        return api_for_context(self.context)
 
     def kubectl(self, *words: str) -> str:
         """Run kubectl on this cluster and return its output; PlatformError if it fails."""
@@ -122,9 +122,11 @@ def _add_suite(cluster: KindCluster, images: Images) -> None:
     """Load the images into the nodes, and reserve the control plane for the suite unless another node is."""
     cluster.suite_image = images.hand_over(cluster.name)
     nodes = cluster.api.ask("list nodes", f"{CORE}/nodes")["items"]
-    has_suite_node = any(map(set_aside, nodes))
+    has_suite_node = any(map(is_reserved_for_suite, nodes))
     if not has_suite_node:
-        cluster.kubectl("label", "--overwrite", "node", f"{cluster.name}-control-plane", f"{names.SUITE_NODE}=true")
+        cluster.kubectl(
+            "label", "--overwrite", "node", f"{cluster.name}-control-plane", f"{names.SUITE_NODE_LABEL}=true"
+        )
 
 
 def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> None:
@@ -146,7 +148,7 @@ def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> Non
 @contextmanager
 def _selected(cluster: KindCluster) -> Iterator[None]:
     """Point this process and its children at the cluster during the block."""
-    chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT: cluster.context, TARGET: "kubernetes"}
+    chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT_VARIABLE: cluster.context, TARGET_VARIABLE: "kubernetes"}
     # The client library has read KUBECONFIG at its import, so the variable alone would not reach it.
     usual = kube_config.KUBE_CONFIG_DEFAULT_LOCATION
     kube_config.KUBE_CONFIG_DEFAULT_LOCATION = str(cluster.kubeconfig)

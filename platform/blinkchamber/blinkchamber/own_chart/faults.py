@@ -64,14 +64,16 @@ def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
         return False
     keys = [key for entry in corrections.values() if isinstance(entry, dict) for key in entry]
     is_node_of_product = subject.endswith("-node") and subject.partition("-")[0] in products
-    is_single_server = subject.startswith(f"{single_points.ONE}-")
+    is_single_server = subject.startswith(f"{single_points.ONE_SERVER_PREFIX}-")
     return is_node_of_product or is_single_server or subject in keys
 
 
 def allow(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
     extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
-    objects = described_rights.needed(cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights)
+    objects = described_rights.needed_objects(
+        cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights
+    )
     agents = agent_placement.daemon_set(objects)
     agent_placement.pod_spec(agents).pop("affinity", None)
     described_rights.grant(cluster.api, objects)

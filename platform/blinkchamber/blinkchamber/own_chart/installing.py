@@ -28,8 +28,8 @@ from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_
 from chaosblink.conformance.charts.renderer import program
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, names
-from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Json, Missing
-from chaosblink.platforms.kubernetes.listing import ready
+from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, Json, NotFound
+from chaosblink.platforms.kubernetes.listing import is_pod_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system.environment import of_caller
 from chaosblink.system.interrupts import undisturbed
@@ -197,7 +197,7 @@ class Installation:
             seen = self.watch.snapshot()
             others = [*also, *vault, *self._replace_uninjected(seen), *self._awaited_from_operators(seen)]
             return self.watch.is_done(seen, others)
-        except Away as error:  # the API is unreachable for now
+        except ApiUnavailable as error:  # the API is unreachable for now
             nothing = Snapshot(pods=[], workloads=[], jobs=[], warnings=[])
             return self.watch.is_done(nothing, [Awaited("the cluster", WaitReason.STARTING, str(error))])
 
@@ -221,7 +221,7 @@ class Installation:
             return
         for metadata in (pod["metadata"] for pod in seen.pods if _lacks_agent(pod)):
             if _seconds(metadata["creationTimestamp"]) < injector_ready_at + _INJECTS_AFTER_S:
-                with suppress(Missing, Conflict):
+                with suppress(NotFound, Conflict):
                     changes.delete_pod(self.kind.api, metadata["namespace"], metadata["name"], metadata["uid"], 1)
                 self.note("Pods that were made before Vault's injector was ready had no secrets, and were replaced.")
                 self.watch.moved()
@@ -280,7 +280,7 @@ def _until(step: Callable[[], bool]) -> None:
 
 def _injector_ready_at(seen: Snapshot) -> float | None:
     """Return the Unix time at which the first pod of Vault's injector became ready; None if none is."""
-    injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and ready(pod)]
+    injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and is_pod_ready(pod)]
     conditions = [
         one for pod in injectors for one in mappings_at(pod, "status", "conditions") if one["type"] == "Ready"
     ]

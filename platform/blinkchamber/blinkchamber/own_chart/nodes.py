@@ -31,8 +31,8 @@ from chaosblink.conformance.charts.release import Release, Workload
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_placement import REQUIRED
-from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Conflict
-from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.api import CORE, REPLACE_PATCH, Api, Conflict
+from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 
 FEWEST, MOST = 3, 8
 """The number of nodes for the chart's pods. The suite has one more."""
@@ -178,7 +178,7 @@ def labels(release: Release, count: int) -> list[dict[str, str]]:
     choices = {
         key: list(dict.fromkeys(values)) or one_per_node
         for key, values in wanted.items()
-        if key not in ("", names.SUITE_NODE, *_SET_BY_KUBELET)
+        if key not in ("", names.SUITE_NODE_LABEL, *_SET_BY_KUBELET)
     }
     return [{key: values[node % len(values)] for key, values in choices.items()} for node in range(count)]
 
@@ -207,12 +207,12 @@ def storage_classes(release: Release) -> list[str]:
 
 def arrange(api: Api, release: Release) -> Iterator[str]:
     """Open all nodes but the suite's to the chart's pods, and yield a sentence on each thing that is imitated."""
-    suite_nodes, others = nodes_by_use(api)
+    suite_nodes, others = reserved_and_other_nodes(api)
     chosen = labels(release, len(others))
     for node, node_labels in zip(others, chosen, strict=True):
         _change(api, node, {"metadata": {"labels": node_labels}, "spec": {"taints": None}})
     for node in suite_nodes:
-        _change(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE, "effect": "NoSchedule"}]}})
+        _change(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE_LABEL, "effect": "NoSchedule"}]}})
     if chosen[0]:
         yield f"kind's nodes got the labels that the chart asks for: {', '.join(chosen[0])}."
 
@@ -228,4 +228,4 @@ def imitate_storage(api: Api, release: Release) -> Iterator[str]:
 
 
 def _change(api: Api, node: str, body: dict[str, Any]) -> None:
-    api.ask(f"change node {node}", f"{CORE}/nodes/{node}", "PATCH", body, REPLACE)
+    api.ask(f"change node {node}", f"{CORE}/nodes/{node}", "PATCH", body, REPLACE_PATCH)

@@ -15,7 +15,7 @@ from enum import Enum, auto
 
 from chaosblink.conformance.charts.objects import int_at, mapping_at, mappings_at, text_at
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.listing import ready
+from chaosblink.platforms.kubernetes.listing import is_pod_ready
 
 _NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 _NEVER_PULLED = re.compile("(?i)not found|denied|unauthorized|no such host|ErrImageNeverPull|InvalidImageName")
@@ -110,7 +110,7 @@ class Snapshot:
         """Return why a pod is not ready; None if it is."""
         name = _name(pod)
         containers = _container_statuses(pod)
-        if ready(pod):
+        if is_pod_ready(pod):
             return None
         for container in containers:
             if trouble := _of_container(pod, container):
@@ -140,7 +140,7 @@ class Snapshot:
             name = _name(workload)
             failure = text_at(_condition(workload, "ReplicaFailure"), "message")
             refused = failure or self._warning("FailedCreate", workload)
-            is_explained_by_pod = any(_name(pod).startswith(name) and not ready(pod) for pod in self.pods)
+            is_explained_by_pod = any(_name(pod).startswith(name) and not is_pod_ready(pod) for pod in self.pods)
             if refused and not existing_pods:
                 yield Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
             elif existing_pods < wanted or not is_explained_by_pod:

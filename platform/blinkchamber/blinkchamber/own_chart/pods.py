@@ -18,7 +18,7 @@ from cryptography import x509
 from chaosblink.components.entry import CA
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
-from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.api import Api, NotFound
 from chaosblink.platforms.kubernetes.forwarding import LOOPBACK, Tunnel
 from chaosblink.platforms.kubernetes.listing import Member
 
@@ -121,7 +121,7 @@ def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tu
             return text, context
     raise PlatformError(
         f"{server.instance.name} speaks TLS, but no known CA fits ({why}); "
-        f"name one in the file for --platform, as in `{part.kind}: {{keys: {{{CA}: SECRET/KEY}}}}`"
+        f"name one in the file for --platform, as in `{part.component}: {{keys: {{{CA}: SECRET/KEY}}}}`"
     )
 
 
@@ -130,7 +130,7 @@ def mounted(api: Api, server: Member) -> Iterator[str]:
     for volume in (server.pod or {})["spec"].get("volumes") or []:
         for source in (volume, *volume.get("projected", {}).get("sources", [])):
             values: dict[str, str] = {}
-            with suppress(Missing):
+            with suppress(NotFound):
                 if secret := source.get("secret"):
                     data = api.secret(server.namespace, secret.get("secretName") or secret["name"])
                     values = {key: value.decode(errors="replace") for key, value in data.items()}

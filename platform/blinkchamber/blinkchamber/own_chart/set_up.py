@@ -29,9 +29,9 @@ from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.file.place_keys import AFTER_START
-from chaosblink.platforms.file.platform_file import NOT_SERVERS, Part, Parts
-from chaosblink.platforms.kubernetes import described
-from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+from chaosblink.platforms.file.platform_file import NON_SERVER_KEYS, Part, Parts
+from chaosblink.platforms.kubernetes import file_objects
+from chaosblink.platforms.kubernetes.api import CORE, Api, ApiUnavailable, Json
 from chaosblink.system import scalars, schemas, yaml_files
 from chaosblink.system.text_files import FileError
 
@@ -48,13 +48,13 @@ def read_corrections(file: Path | None) -> Json:
     content: object = {}
     if file:
         content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True)))
-    known = [*components.describable(), *NOT_SERVERS]
+    known = [*components.describable(), *NON_SERVER_KEYS]
     if not isinstance(content, dict):
         raise FileError(f"{file}: it takes entries of a platform file, as in `redis: {{back_within: 15s}}`")
     for name, entry in content.items():
         if name not in known:
             raise FileError(f"{file}: a platform file has no {name}{schemas.did_you_mean(str(name), known)}")
-        if name not in NOT_SERVERS and not isinstance(entry, dict | None):
+        if name not in NON_SERVER_KEYS and not isinstance(entry, dict | None):
             raise FileError(f"{file}: {name} takes a mapping, or null to leave it out")
     return content
 
@@ -81,7 +81,7 @@ class SetUp:
 
     def advance(self) -> None:
         """Open Vault as far as its pods allow by now. Call it repeatedly; PlatformError only if waiting cannot help."""
-        with suppress(Away):  # the API is unreachable for now
+        with suppress(ApiUnavailable):  # the API is unreachable for now
             if vault := self._vault or self._find_vault():
                 vault.advance()
 
@@ -130,7 +130,7 @@ class SetUp:
             content = self._content_with_accounts()
         except (OSError, httpx.HTTPError) as error:
             raise PlatformError(f"a server did not answer during its set-up ({error}); see its pods' logs") from None
-        described.check(self._api, _checked(content))
+        file_objects.check_objects_exist(self._api, _checked(content))
         return content
 
     def _content_with_accounts(self) -> Json:
@@ -167,7 +167,11 @@ class SetUp:
 
     def _sentinel_master(self, sentinels: Part) -> Json:
         """Return the master's name, if the Sentinels' mounted configuration has exactly one."""
-        texts = [text for each in described.members(self._api, sentinels)[:1] for text in pods.mounted(self._api, each)]
+        texts = [
+            text
+            for each in file_objects.selected_members(self._api, sentinels)[:1]
+            for text in pods.mounted(self._api, each)
+        ]
         names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
         return {"master": names.pop()} if len(names) == 1 else {}
 
@@ -190,7 +194,7 @@ class SetUp:
         for kind, why in left_out.items():
             del content[kind]
             progress(f"warning: {kind} is not tested, because {why}; correct that in a file for --platform")
-        if not (kinds := [kind for kind in content if kind not in NOT_SERVERS]):
+        if not (kinds := [kind for kind in content if kind not in NON_SERVER_KEYS]):
             why = "".join(f"{kind} is left out, because {why}; " for kind, why in left_out.items())
             raise PlatformError(
                 f"no servers to test were found in the namespace {self._namespace}; {why}name them with --platform FILE"
@@ -201,7 +205,7 @@ class SetUp:
 
     def _guessed(self, corrections: Json) -> tuple[Json, dict[str, str]]:
         """Return the guessed entries with the corrections, and the reason for each one that cannot be tested."""
-        corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NOT_SERVERS}
+        corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NON_SERVER_KEYS}
         guesses, left_out = self._guess_entries(corrected)
         for kind, guess in guesses.items():
             if "secret" in corrected.get(kind, {}):
@@ -260,11 +264,11 @@ def _entry(group: PodGroup) -> Json:
 
 def _checked(content: Json) -> Parts:
     """Return the parsed platform file; raise an error if it is invalid."""
-    return platform_file.checked_parts(content, {}, "the guesses with the corrections of --platform", only_read=False)
+    return platform_file.check_content(content, {}, "the guesses with the corrections of --platform", only_read=False)
 
 
 def _part(content: Json, kind: str) -> Part:
-    return Parts({kind: platform_file.with_types(content[kind])})[kind]
+    return Parts({kind: platform_file.normalise_entry(content[kind])})[kind]
 
 
 def _merged(guess: Json, correction: Json) -> Json:

@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterable
 
 from chaosblink.platforms.file.platform_file import Part, Parts
-from chaosblink.platforms.kubernetes.api import CORE, Api, Missing
+from chaosblink.platforms.kubernetes.api import CORE, Api, NotFound
 
 OURS = {"app.kubernetes.io/managed-by": "chaosblink"}
 """The label of the Secrets that the set-up has created."""
@@ -25,7 +25,7 @@ def read(api: Api, namespace: str, name: str) -> dict[str, str]:
     """Return a Secret's values without white space around them; none if there is no such Secret."""
     try:
         return {key: value.decode(errors="replace").strip() for key, value in api.secret(namespace, name).items()}
-    except Missing:
+    except NotFound:
         return {}
 
 
@@ -38,7 +38,7 @@ def store(api: Api, namespace: str, name: str, values: dict[str, str]) -> None:
 def issued_by(part: Part, **more: str) -> dict[str, str]:
     """Return the value with which `issuer_of` finds an entry's servers again."""
     entry = {key: part.written[key] for key in _LOCATING_KEYS if key in part.written}
-    return {SERVERS: json.dumps({part.kind: entry | more})}
+    return {SERVERS: json.dumps({part.component: entry | more})}
 
 
 def issuer_of(values: dict[str, str]) -> Part:
@@ -64,6 +64,6 @@ def is_the_users(api: Api, namespace: str, name: str) -> bool:
     """Return whether there is such a Secret that the set-up has not made, and so must not change."""
     try:
         found = api.ask(f"get secret {namespace}/{name}", f"{CORE}/namespaces/{namespace}/secrets/{name}")
-    except Missing:
+    except NotFound:
         return False
     return not OURS.items() <= (found["metadata"].get("labels") or {}).items()

@@ -11,7 +11,7 @@ import httpx
 
 from blinkchamber.own_chart import stored_secrets, vault, zitadel
 from chaosblink.instances import PlatformError, one_line, raise_if_any
-from chaosblink.platforms.kubernetes.api import Api, Away
+from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable
 
 _KEYS = {zitadel.ACCOUNT: zitadel.TOKEN_KEYS, vault.ACCOUNT: vault.TOKEN_KEYS}
 """For each Secret, its keys that go with the token. The first has the token itself."""
@@ -50,7 +50,7 @@ def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[st
     """
     try:
         return stored_secrets.namespaces_with(api, name)
-    except Away:  # the API is unreachable
+    except ApiUnavailable:  # the API is unreachable
         raise
     except PlatformError as error:
         progress(f"warning: if `set-up` has made a Secret {name}, its token was not revoked: {error}")

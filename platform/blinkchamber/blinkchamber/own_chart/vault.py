@@ -26,7 +26,7 @@ from chaosblink.components.entry import CA
 from chaosblink.instances import PlatformError, authority
 from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
 from chaosblink.platforms.file.platform_file import Part
-from chaosblink.platforms.kubernetes import described
+from chaosblink.platforms.kubernetes import file_objects
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
@@ -85,7 +85,7 @@ class VaultSetUp:
 
     def advance(self) -> None:
         """Take the steps that are possible now; PlatformError only if waiting cannot help."""
-        servers = described.members(self._api, self.part)
+        servers = file_objects.selected_members(self._api, self.part)
         containers = [(each.instance, (each.container or {}).get("state")) for each in servers]
         if not servers or containers == self._open_containers:
             return
@@ -249,7 +249,7 @@ class VaultSetUp:
             return {}
         with self._at_leader() as client:
             assert self._leader
-            container = (self._leader.namespace, self._leader.instance.name, self._leader.box)
+            container = (self._leader.namespace, self._leader.instance.name, self._leader.container_name)
         program = output_of(self._api, container, ["sh", "-c", "command -v bao || command -v vault"]).strip()
         # The script runs in the restarted pod and reads the keys from its input. The engine fills in {address}, which
         # is in no certificate, so the certificate cannot be verified.

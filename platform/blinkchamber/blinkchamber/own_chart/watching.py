@@ -20,7 +20,7 @@ from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
-from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
+from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.redaction import SHORTEST
 from chaosblink.system.state import write_private
@@ -176,7 +176,8 @@ class InstallationWatch:
         pods = self.pods()
         texts = {
             "pods.txt": [
-                f"{text_at(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
+                f"{text_at(pod, 'metadata', 'name')}: ready" if is_pod_ready(pod) else why_not_ready(pod)
+                for pod in pods
             ],
             "events.txt": [
                 f"{_when(one)} {one.get('type')} {text_at(one, 'involvedObject', 'name')}: {one.get('message')}"
@@ -198,7 +199,7 @@ class InstallationWatch:
 
     def _log(self, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> str:
         try:
-            found = self._api.lines(namespace, pod, container, tailLines=lines, previous=str(previous).lower())
+            found = self._api.log_lines(namespace, pod, container, tailLines=lines, previous=str(previous).lower())
             log = "\n".join(line[:2000] for line in found)
         except PlatformError:  # it has never run
             return ""

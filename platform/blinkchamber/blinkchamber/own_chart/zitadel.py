@@ -3,7 +3,7 @@
 That needs an administrator's token or key, which is looked for in the namespace's Secrets and in ZITADEL's pods.
 A `Part` is the entry `identity` of the platform file.
 
-A `Member` is one of its pods, and `box` the name of the server's container. The stand-in is our imitation of
+A `Member` is one of its pods, and `container_name` the name of the server's container. The stand-in is our imitation of
 ZITADEL.
 """
 
@@ -26,7 +26,7 @@ from blinkchamber.own_chart import pods, stored_secrets
 from chaosblink.components.entry import CA
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
-from chaosblink.platforms.kubernetes import described, listing
+from chaosblink.platforms.kubernetes import file_objects, listing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
@@ -97,11 +97,15 @@ def _is_machine_key(content: object) -> bool:
 
 def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
     """Yield the tokens in the files that the servers' `TOKEN_FILES` name."""
-    for server in described.members(api, part):
-        container = next(each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.box)
+    for server in file_objects.selected_members(api, part):
+        container = next(
+            each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.container_name
+        )
         for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILES):
             with suppress(PlatformError):
-                token = output_of(api, (server.namespace, server.instance.name, server.box), ["cat", str(file)])
+                token = output_of(
+                    api, (server.namespace, server.instance.name, server.container_name), ["cat", str(file)]
+                )
                 yield Administrator(f"{file} in {server.instance.name}", token.strip())
 
 
@@ -169,7 +173,9 @@ def _headers_for(issuer: str) -> dict[str, str]:
 
 
 def _ready_server(api: Api, part: Part) -> Member | None:
-    return next((each for each in described.members(api, part) if each.pod and listing.ready(each.pod)), None)
+    return next(
+        (each for each in file_objects.selected_members(api, part) if each.pod and listing.is_pod_ready(each.pod)), None
+    )
 
 
 def _own_issuer(http: httpx.Client, guess: str) -> str:

@@ -23,7 +23,7 @@ from chaosblink.experiments import experiment, resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.history import STAGE_ELAPSED
-from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
+from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, STAGE_TIMEOUT_S
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
@@ -90,10 +90,12 @@ def sweep(name: str, rng: random.Random) -> Attempts:
         was_replaced = yield Attempt(name, STAGE_ELAPSED, long_s)
         if was_replaced:
             break
-        if long_s == WITHIN_S:
-            raise PlatformError(f"the leader is not replaced even after {WITHIN_S:g} s: check its failover with `run`")
+        if long_s == STAGE_TIMEOUT_S:
+            raise PlatformError(
+                f"the leader is not replaced even after {STAGE_TIMEOUT_S:g} s: check its failover with `run`"
+            )
         short_s = long_s
-        long_s = min(2 * long_s, WITHIN_S)
+        long_s = min(2 * long_s, STAGE_TIMEOUT_S)
     # Then bisect.
     while long_s - short_s > PRECISION_S:
         middle_s = round((short_s + long_s) / 2, 3)
@@ -104,7 +106,7 @@ def sweep(name: str, rng: random.Random) -> Attempts:
             short_s = middle_s
     while True:
         nearby_s = long_s + rng.uniform(-LATEST_S, LATEST_S)
-        yield Attempt(name, STAGE_ELAPSED, round(min(max(0.0, nearby_s), WITHIN_S), 3))
+        yield Attempt(name, STAGE_ELAPSED, round(min(max(0.0, nearby_s), STAGE_TIMEOUT_S), 3))
 
 
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:

@@ -16,7 +16,7 @@ import click
 
 from blinkchamber.cluster.target import state_of
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.api import context_of
+from chaosblink.platforms.kubernetes.api import selected_context
 from chaosblink.recording import circumstances
 from chaosblink.recording.files import CONFORMANCE, RUN
 from chaosblink.recording.verdicts import Verdict, read_if_there, write
@@ -82,7 +82,7 @@ def move_into(run: Path, results: Mapping[str, Path | None]) -> None:
 
 
 def _link(name: str, command: str) -> Path:
-    return state_of(context_of(name)) / f"latest-{command}"
+    return state_of(selected_context(name)) / f"latest-{command}"
 
 
 def _is_fresh(link: Path) -> bool:

@@ -17,7 +17,7 @@ import msgspec
 import pytest
 
 from blinkchamber.locations import SUITES
-from chaosblink.platforms import TARGET
+from chaosblink.platforms import TARGET_VARIABLE
 from chaosblink.pytest_plugin import ENCLOSING_RUN
 from chaosblink.recording import own_tests
 from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
@@ -88,7 +88,7 @@ def try_own(session: object) -> int:
 
 def _failover_files(session: Any) -> list[Path]:
     """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
-    if os.environ.get(DESCRIPTION) or os.environ.get(TARGET, "local") not in ("local", "kind", "kubernetes"):
+    if os.environ.get(DESCRIPTION) or os.environ.get(TARGET_VARIABLE, "local") not in ("local", "kind", "kubernetes"):
         return []
     return [ROOT / file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"pass", "fail"}]
 

@@ -14,8 +14,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import cert_manager, generated
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import Api, Missing
-from chaosblink.platforms.kubernetes.changes import restart
+from chaosblink.platforms.kubernetes.api import Api, NotFound
+from chaosblink.platforms.kubernetes.changes import restart_workload
 
 PLACES = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
 """Namespace and name of each server's Secret."""
@@ -47,13 +47,13 @@ class Secrets:
         cert_manager.trust(self._api, pem)
         for namespace in generated.SECRETS_BY_NAMESPACE:
             generated.put_ca(self._api, namespace, pem.decode())
-        with suppress(Missing):
-            restart(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)
+        with suppress(NotFound):
+            restart_workload(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)
 
     def certificates(self) -> dict[str, x509.Certificate]:
         by_server = {}
         for server, place in PLACES.items():
-            with suppress(Missing):
+            with suppress(NotFound):
                 by_server[server] = x509.load_pem_x509_certificate(self._api.secret(*place)["tls.crt"])
         return by_server
 

@@ -240,9 +240,9 @@ def store_for(variables: Mapping[str, str]) -> CertificateStore:
     if "KUBERNETES_SERVICE_HOST" not in variables:
         return Folders(Path(variables["TLS"]).parents[2])  # $TLS is STATE/instances/NAME/tls
     from blinkchamber.servers.certificate_secrets import Secrets
-    from chaosblink.platforms.kubernetes.api import of_this_pod
+    from chaosblink.platforms.kubernetes.api import api_for_this_pod
 
-    return Secrets(of_this_pod())
+    return Secrets(api_for_this_pod())
 
 
 def main() -> None:

@@ -1,0 +1,109 @@
+"""Finds the processes of a pod on this Kubernetes node, by the paths of their cgroups in /proc.
+
+Such a path contains the pod's UID and the container's id. The `pause` process only holds the pod's sandbox open.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from chaosblink.observer.processes import Process
+
+POD_UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
+POD_AND_CONTAINER = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
+"""Finds the pod's UID and the container's id in the path of a cgroup."""
+MONITORS = ("conmon", "conmonrs")
+"""The names of CRI-O's container monitors. Their cgroups are below the pod's, but they belong to the node."""
+MONITOR_CGROUP_PREFIX = "crio-conmon-"
+"""The prefix of the names of those cgroups."""
+
+
+class Cgroups:
+    """The processes of the machine by pod; `proc` is another directory in tests only."""
+
+    def __init__(self, proc: Path = Path("/proc")) -> None:
+        self._proc = proc
+        self._owners: dict[tuple[int, int], tuple[str, str]] = {}
+        """A cache from a process's pid and start time to its pod's UID and its container's id."""
+
+    def of(self, uid: str) -> dict[int, str]:
+        """Return pid to container id of a pod's processes, without its sandbox's pause process."""
+        return self.by_pod([uid])[uid]
+
+    def by_pod(self, uids: list[str]) -> dict[str, dict[int, str]]:
+        """Return, by pod UID, the container id of each pid. This takes one pass over the machine's processes."""
+        by_uid: dict[str, dict[int, str]] = {uid: {} for uid in uids}
+        for uid, pid, text in self._members(uids):
+            if containers := CONTAINER_ID.findall(text):
+                by_uid[uid][pid] = containers[-1]
+        return {uid: self._without_sandbox(members) for uid, members in by_uid.items()}
+
+    def owners(self, processes: Iterable[Process]) -> list[tuple[Process, str, str]]:
+        """Return each process that belongs to a pod, with the pod's UID and the container's id (empty for `pause`).
+
+        A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
+        """
+        cached = self._owners
+        self._owners = {}  # start afresh, so that processes that have ended are forgotten
+        in_pods = []
+        for process in processes:
+            identity = (process.pid, process.started)
+            if owner := cached.get(identity) or self._read_owner(process.pid):
+                self._owners[identity] = owner
+                in_pods.append((process, *owner))
+        return in_pods
+
+    def _read_owner(self, pid: int) -> tuple[str, str] | None:
+        """Return the pod's UID and the container's id of a process; None if it belongs to no pod."""
+        text = self._read(pid, "cgroup")
+        if not (matches := POD_AND_CONTAINER.findall(text)) or self._is_monitor(pid, text):
+            return None
+        uid, container = matches[-1]  # the node itself may run in a pod
+        return uid.replace("_", "-"), "" if self._is_pause(pid) else container
+
+    def any_process(self, uid: str) -> int | None:
+        """Return a process in the pod's network namespace, possibly its pause process; None if there is none."""
+        return next((pid for _, pid, _ in self._members([uid])), None)
+
+    def is_main(self, pid: int) -> bool:
+        """Return whether a process is number 1 of its own pid namespace, as a container's main process is."""
+        lines = self._read(pid, "status").splitlines()
+        return any(line.startswith("NSpid:") and line.split()[-1] == "1" for line in lines)
+
+    def _members(self, uids: list[str]) -> Iterator[tuple[str, int, str]]:
+        """Return UID, pid and cgroups of every process of the pods.
+
+        ValueError for an invalid UID, because an empty one would match every process of the machine.
+        """
+        for uid in uids:
+            if not POD_UID.fullmatch(uid):
+                raise ValueError(f"{uid!r} is not a pod UID")
+        # systemd's cgroup driver writes underscores
+        spelled = {spelling: uid for uid in uids for spelling in (uid, uid.replace("-", "_"))}
+        for pid in self._pids():
+            text = self._read(pid, "cgroup")
+            match = next((uid for spelling, uid in spelled.items() if spelling in text), None)
+            if match and not self._is_monitor(pid, text):
+                yield match, pid, text
+
+    def _pids(self) -> list[int]:
+        return sorted(int(folder.name) for folder in self._proc.iterdir() if folder.name.isdigit())
+
+    def _without_sandbox(self, members: dict[int, str]) -> dict[int, str]:
+        sandboxes = {container for pid, container in members.items() if self._is_pause(pid)}
+        return {pid: container for pid, container in members.items() if container not in sandboxes}
+
+    def _is_pause(self, pid: int) -> bool:
+        return self._read(pid, "comm").strip() == "pause"
+
+    def _is_monitor(self, pid: int, cgroups: str) -> bool:
+        return MONITOR_CGROUP_PREFIX in cgroups or self._read(pid, "comm").strip() in MONITORS
+
+    def _read(self, pid: int, name: str) -> str:
+        try:
+            return (self._proc / str(pid) / name).read_text()
+        except OSError:  # it ended in the meantime
+            return ""

@@ -1,0 +1,88 @@
+"""The register of the pods (or whole nodes) that an agent has verified and may break, called its subjects.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them. The faults
+themselves know only `Instance`s, so the register presents each subject as one.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, fields
+from pathlib import Path
+from typing import Any, Generic, Self, TypeVar
+
+from chaosblink.injection import journal
+from chaosblink.injection.agent.partition import (
+    AddressesByName,
+)
+from chaosblink.platforms import Instance, PlatformError
+
+
+@dataclass(frozen=True, kw_only=True)
+class Subject:
+    """A pod or node that may be a victim. The journal of faults stores it as JSON, in the victim's `place`."""
+
+    name: str
+    uid: str
+    component: str
+
+    @classmethod
+    def read(cls, place: dict[str, Any]) -> Self:
+        """Return it from its JSON and ignore unknown keys; TypeError names a missing key."""
+        known = {each.name for each in fields(cls)}
+        return cls(**{key: value for key, value in place.items() if key in known})
+
+
+@dataclass(frozen=True, kw_only=True)
+class Pod(Subject):
+    """A pod. `sidecars` are the ids of its containers other than the server, which no fault touches."""
+
+    namespace: str
+    sidecars: list[str] = field(default_factory=list)
+    server: str = ""
+    """The name of the server's container; empty in the journals of earlier releases."""
+    restarts: int = 0
+    """How often the kubelet has restarted that container."""
+    pin: str = ""
+    """The name of the file that keeps its network namespace; empty if there is none."""
+
+
+S = TypeVar("S", bound=Subject)
+
+
+class Subjects(Generic[S]):
+    """The instances of an agent: the subjects that were registered with it."""
+
+    def __init__(self, name: str, state: Path, subject_class: type[S]) -> None:
+        """Register the victims of all open faults in the journal, so that a restarted agent can undo those."""
+        self.name = name
+        self.state = state
+        self.run_addresses: list[str] = []
+        """The addresses of the current run's clients."""
+        self.peers: AddressesByName = {}
+        """The servers that the current fault's victims work with."""
+        self._known: dict[str, S] = {}
+        for entry_file in journal.open_faults(self):
+            for victim in journal.load(entry_file).victims:
+                if victim.place:  # the victim of an upgrade is a Helm release, which has no place
+                    self.register(subject_class.read(victim.place))
+
+    def register(self, subject: S) -> Instance:
+        """Register a subject; it replaces an earlier one with the same name."""
+        self._known[subject.name] = subject
+        return self._instance(subject)
+
+    def subject(self, instance: Instance) -> S:
+        """Return the pod or node of an instance; PlatformError if it is not registered."""
+        if instance.name not in self._known:
+            raise PlatformError(f"the agent of {self.name} does not know {instance.name}")
+        return self._known[instance.name]
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        """Return the registered subjects, in order of name."""
+        return [self._instance(one) for _, one in sorted(self._known.items()) if component in (None, one.component)]
+
+    def hears_clients(self, _instance: Instance, _within: float) -> None:
+        """Return None: only the run can tell whether a server answers its clients."""
+
+    def _instance(self, subject: S) -> Instance:
+        return Instance(subject.name, subject.component, ordinal=0, address="", port=0, node=self.name)

@@ -1,0 +1,33 @@
+"""Lets an experiment's process talk to the round that has started it. A round is one execution of an experiment.
+
+The process appends events to the round's timeline, a file of JSON lines. Outside a round, events are discarded.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+from typing import Any
+
+from chaosblink.history import Event, append_records
+from chaosblink.recording.files import TIMELINE
+
+ROUND_VARIABLE = "CHAOSBLINK_ROUND"
+"""Environment variable: the folder of the current round; unset outside a round."""
+GO_VARIABLE = "CHAOSBLINK_GO"
+"""Environment variable: the path of a file. In a round, an experiment starts its method once this file exists."""
+TO_USER = "to_user"
+"""The key that is true in a `add_event` whose text the round prints at once."""
+
+
+def waiting_file_for(go: Path) -> Path:
+    """Return the file that an experiment creates when the steady state holds and it waits for `go`."""
+    return go.with_name(f"{go.name}-awaited")
+
+
+def add_event(kind: str, data: dict[str, Any], at: int | None = None) -> None:
+    """Append one event of `kind` (see chaosblink.history.Event); `at` is `time.monotonic_ns()`, now by default."""
+    folder = os.environ.get(ROUND_VARIABLE)
+    if folder:
+        append_records(Path(folder) / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])

@@ -1,0 +1,145 @@
+"""Checks the steps of a Chaos Toolkit experiment before it runs, so that a bad value is refused before any fault.
+
+A step is an action or a probe. Its pauses, timeouts and numeric arguments are also converted, as from `2m` to 120.
+"""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Collection, Iterator
+from string import Template
+from typing import Any
+
+from chaoslib import substitute
+
+from chaosblink import components, faults
+from chaosblink.faults.effect import Needs
+from chaosblink.injection.arguments import convert_arguments, convert_number
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import selectors
+from chaosblink.system.schemas import did_you_mean
+
+OUR_MODULE_PREFIX = "chaosblink."
+"""Prefix of the modules whose functions are checked."""
+TIMEOUT = ("timeout",)
+RANGE_CHECKED_ARGUMENTS = ("ms", "percent", "seconds", "inbound", "outbound")
+"""Arguments whose limits the class of a fault checks when it is created."""
+
+
+def check_and_convert_steps(
+    experiment: dict[str, Any], configuration: dict[str, Any], later: Collection[str] = ()
+) -> None:
+    """Convert an experiment's pauses, timeouts and arguments in place; PlatformError for a step that cannot succeed.
+
+    `configuration` has the values of references such as `${name}`. `later` names those that get a value only when the
+    experiment runs, as its secrets do. An argument with such a reference is not checked here.
+    """
+    secrets: list[str] = []
+    for group in (experiment.get("secrets") or {}).values():
+        if isinstance(group, dict):
+            secrets.extend(group)
+    later = {*later, *secrets} - set(configuration)
+    for step in _steps(experiment):
+        provider = step.get("provider") or {}
+        try:
+            _convert_times(step.get("pauses") or {}, ("before", "after"), configuration, later)
+            _convert_times(step, TIMEOUT, configuration, later)
+            _convert_times(provider, TIMEOUT, configuration, later)
+            if str(provider.get("module")).startswith(OUR_MODULE_PREFIX):
+                _prepare_call(provider, configuration, later)
+        except PlatformError as error:
+            raise PlatformError(f"step {step.get('name')!r}: {error}") from None
+
+
+def _steps(experiment: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    yield from (experiment.get("steady-state-hypothesis") or {}).get("probes") or ()
+    yield from experiment.get("method") or ()
+    yield from experiment.get("rollbacks") or ()
+
+
+def _with_references_replaced(
+    values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]
+) -> dict[str, Any]:
+    """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
+    resolved: dict[str, Any] = {}
+    for name, value in values.items():
+        missing = [each for each in Template(str(value)).get_identifiers() if each not in configuration]
+        if unset := [each for each in missing if each not in later and f"${{{each}}}" in str(value)]:
+            raise PlatformError(
+                f"{name}: {unset[0]} has no value: add it to `configuration`, or use --var {unset[0]}=..."
+            )
+        if not missing:
+            resolved |= substitute({name: value}, configuration, None)
+    return resolved
+
+
+def _convert_times(
+    mapping: dict[str, Any], keys: tuple[str, ...], configuration: dict[str, Any], later: Collection[str]
+) -> None:
+    """Replace the durations under these keys with seconds."""
+    times = {key: mapping[key] for key in keys if isinstance(mapping.get(key), str | int | float)}
+    for key, value in _with_references_replaced(times, configuration, later).items():
+        mapping[key] = _seconds(key, value)
+
+
+def _seconds(name: str, value: Any) -> float:
+    try:
+        return convert_number("within", value, whole=False)  # `within` has the same rules: seconds, and not negative
+    except ValueError as wanted:
+        what = name if name == "timeout" else f"the pause {name} it"  # `name` is "before" or "after"
+        raise PlatformError(f"{what} takes {wanted}, not {value!r}") from None
+
+
+def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> None:
+    """Check a step's call of one of our functions, and replace its numeric arguments with their converted values."""
+    try:
+        function = getattr(importlib.import_module(provider["module"]), provider["func"])
+    except (ImportError, AttributeError):
+        return  # Chaos Toolkit's own validation reports an unknown function
+    passed = provider.get("arguments") or {}
+    typed = convert_arguments(function, _with_references_replaced(passed, configuration, later))
+    passed.update({name: value for name, value in typed.items() if isinstance(value, int | float)})
+    if why := _why_impossible(provider["func"].replace("_", "-"), typed):
+        raise PlatformError(why)
+
+
+def _why_impossible(activity: str, passed: dict[str, Any]) -> str:
+    """Return why a call fails on every platform; empty if it may succeed. PlatformError for a value out of range.
+
+    `activity` is the action's or probe's name with dashes. An action that injects a fault has that fault's name.
+    """
+    limited = {name: passed[name] for name in RANGE_CHECKED_ARGUMENTS if name in passed}
+    if limited and faults.needs(activity) in (Needs.PROCESSES, Needs.NAMESPACES):
+        faults.create(activity, target=None, **limited)  # created only so that it checks its arguments
+    named_components = list(passed.get("components", ()))
+    if "component" in passed:
+        named_components.append(passed["component"])
+    for name in named_components:
+        if name not in components.KNOWN:
+            hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
+            return f"no component {name!r}{hint}"
+        if activity == "becomes-led" and not components.KNOWN[name].leading:
+            return f"{name} has no leader"
+    return _why_no_victim(activity, passed.get("victim", ""))
+
+
+def _why_no_victim(activity: str, victim: str) -> str:
+    """Return why a selector such as `vault/leader` can never match; empty if it may.
+
+    A component with sets is sharded, and each set has its own leader. `leading` is the name of the leader's role.
+    """
+    parts = selectors.PATTERN.fullmatch(victim)
+    if not parts or not (server_class := components.KNOWN.get(parts["component"])):
+        return ""
+    if parts["set"] and not server_class.has_sets:
+        return f"{victim}: {server_class.name} has no sets"
+    if parts["set"] and int(parts["set"]) == 0:
+        return f"{victim}: sets are counted from 1"
+    selects_leader = parts["role"] == server_class.leading
+    has_one_leader = parts["set"] or not server_class.has_sets
+    if selects_leader and int(parts["count"] or 1) > 1 and has_one_leader:
+        return f"{victim}: there is only one {server_class.leading}"
+    if activity == "switchover" and not selects_leader:
+        leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
+        return f"{victim} cannot hand over; choose from {leaders}"
+    return ""

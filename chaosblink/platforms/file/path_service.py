@@ -1,0 +1,132 @@
+"""Turns an entry of a platform file's `paths` into the `Service` that our HTTP client needs: settings and secret files.
+
+A path is an HTTP request to the user's own application, which we repeat during a fault. It may have two more requests:
+a `login` that comes first, and a `read_back` that later looks for each acknowledged write. The user writes a secret in
+them as its source, such as `env:TOKEN`. Here the secrets are read, and written to files that only this user can read.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import ssl
+from collections.abc import Callable
+from pathlib import Path
+from urllib.parse import quote_plus
+
+from chaosblink.components.entry import CA, with_system_ca
+from chaosblink.components.tls import lenient
+from chaosblink.history import READ_BACK_KEY
+from chaosblink.instances import PlatformError, Service
+from chaosblink.platforms.file.path_keys import (
+    ACCOUNT,
+    CERTIFICATE_FILE,
+    HEADER_WITH_SOURCE,
+    HEADERS,
+    LOGIN,
+    NOTES_FILE,
+    ROTATING_HEADERS,
+    SECRETS_FILE,
+    SOURCE_IN_BODY,
+    Request,
+    requests_of,
+)
+from chaosblink.system.environment import CALLERS
+from chaosblink.system.state import write_private
+
+ReadSecret = Callable[[str, str], str]
+"""Returns a secret, given the file's key that names it (for error messages) and its source."""
+
+
+def service_of_path(name: str, path: Request, read: ReadSecret, private: Path, directory: str = "") -> Service:
+    """Return a path as its client needs it, and write its secrets to files in the `private` folder.
+
+    `directory` is that of the platform file.
+    """
+    secrets: list[str] = []
+
+    def read_line(key: str, source: str) -> str:
+        """Read a secret that must fit on one line, and note it for the redaction."""
+        secret = read(f"paths.{name}.{key}", source).strip()
+        secrets.append(secret)
+        if not secret or not secret.isprintable():
+            raise PlatformError(f"paths.{name}.{key}: {source} must hold one line of text")
+        return secret
+
+    headers, renewed = _fill_headers(path, read_line, directory)
+    contents = {HEADERS: json.dumps(headers), NOTES_FILE: ""}
+    if "body" in path.get(LOGIN, {}):
+        contents[f"{LOGIN}.body"] = _fill_login_body(path[LOGIN]["body"], read_line)
+    contents[SECRETS_FILE] = "".join(f"{each}\n" for each in secrets)
+    for key, source in sorted(path.get(ACCOUNT, {}).items()):
+        file = CA if key == CA else CERTIFICATE_FILE  # the certificate and its key share one file
+        contents[file] = contents.get(file, "") + read(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
+    contents = with_system_ca(contents, "SSL_CERT_FILE" in CALLERS)  # the clients do not inherit that variable
+    files = {key: str(private / f"path-{name}-{key}") for key in contents}
+    for key, file in files.items():
+        write_private(Path(file), contents[key].encode())
+    try:
+        tls_context(files.get(CA, ""), files.get(CERTIFICATE_FILE, ""))  # only to check the files
+    except OSError:
+        raise PlatformError(f"paths.{name}.{ACCOUNT}: it takes PEM, and a matching key without a password") from None
+    notes_file = files.pop(NOTES_FILE)  # `files` are secrets, and this one is not
+    return Service(
+        settings=_public_settings(path) | {NOTES_FILE: notes_file, ROTATING_HEADERS: json.dumps(renewed)}, files=files
+    )
+
+
+def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
+    """Return a context that trusts this CA besides the machine's, since a login may be at a public provider."""
+    context = lenient(ssl.create_default_context())
+    if ca_file:
+        context.load_verify_locations(ca_file)
+    if certificate_file:
+        context.load_cert_chain(certificate_file, password="")  # None would ask at the terminal
+    return context
+
+
+def _public_settings(path: Request) -> dict[str, str]:
+    """Return a path's keys as texts, without those that may hold a secret."""
+
+    def texts(request: Request, without: tuple[str, ...]) -> dict[str, str]:
+        return {key: str(value) for key, value in request.items() if key not in without}
+
+    settings = texts(path, without=(HEADERS, ACCOUNT))
+    if READ_BACK_KEY in path:
+        settings[READ_BACK_KEY] = json.dumps(texts(path[READ_BACK_KEY], without=(HEADERS,)))
+    if LOGIN in path:
+        settings[LOGIN] = json.dumps(texts(path[LOGIN], without=(HEADERS, "body")))
+    return settings
+
+
+def _fill_headers(path: Request, read_line: ReadSecret, directory: str) -> tuple[Request, Request]:
+    """Return two mappings by request, whose keys are `read_back`, `login`, and "" for the main request.
+
+    The first has the headers with their secrets filled in. The second lists each header whose secret is in a file that
+    the user may replace, as the header's name, the text before the secret, and the file.
+    """
+    headers: Request = {}
+    renewed: Request = {}
+    for prefix, request in requests_of(path):
+        request_name = prefix.rstrip(".")
+        filled = dict(request.get(HEADERS, {}))
+        headers[request_name] = filled
+        for header, value in filled.items():
+            if not (match := HEADER_WITH_SOURCE.fullmatch(value)):
+                continue
+            filled[header] = match["before"] + read_line(f"{prefix}{HEADERS}.{header}", match["source"])
+            scheme, _, name = match["source"].partition(":")
+            if scheme == "file" and (file := Path(directory, Path(name).expanduser())).is_file():
+                renewed.setdefault(request_name, []).append((header, match["before"], str(file)))
+    return headers, renewed
+
+
+def _fill_login_body(body: str, read_line: ReadSecret) -> str:
+    """Return a login's body with its secrets filled in, escaped for JSON or for a form."""
+
+    def filled(source: re.Match[str]) -> str:
+        secret = read_line(f"{LOGIN}.body", source[0])
+        is_in_json_string = body[source.start() - 1] == '"'
+        return json.dumps(secret)[1:-1] if is_in_json_string else quote_plus(secret)
+
+    return SOURCE_IN_BODY.sub(filled, body)
