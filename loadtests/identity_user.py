@@ -18,7 +18,16 @@ from locust import FastHttpUser
 from locust.exception import StopTest
 
 from chaosblink.components.tls import CHEAP_CURVE, lenient
-from chaosblink.products.identity.login import Login, LoginFailed, Person, Request, Response, Tokens, login, userinfo
+from chaosblink.products.identity.login import (
+    LoginFailed,
+    LoginSteps,
+    Person,
+    Request,
+    Response,
+    Tokens,
+    login,
+    userinfo_request,
+)
 
 NETWORK_TIMEOUT_S = 10.0
 T = TypeVar("T")
@@ -81,14 +90,14 @@ class IdentityUser(FastHttpUser):
         assert self._tokens is not None
         for _ in range(self.later_requests):
             self._think(self.environment.parsed_options.think_s)
-            with self._send(userinfo(self._tokens)):
+            with self._send(userinfo_request(self._tokens)):
                 pass  # its status is the verdict
 
     def leave(self) -> None:
         """Close the connection."""
         self.client.client.clientpool.close()
 
-    def _steps(self) -> Login:
+    def _steps(self) -> LoginSteps:
         return login(self._person)
 
     def _login(self) -> Tokens | None:

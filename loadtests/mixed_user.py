@@ -11,7 +11,7 @@ from locust import task
 from locust.exception import StopUser
 from mix import MIXES
 
-from chaosblink.products.identity.login import Response, Tokens, check, userinfo
+from chaosblink.products.identity.login import Response, Tokens, raise_unless_ok, userinfo_request
 
 
 class MixedUser(IdentityUser):
@@ -64,7 +64,7 @@ class MixedUser(IdentityUser):
             request = token_requests.introspect(tokens, self._api_secret, self._api)
             self._tokens = self._judged(request, lambda answer: _introspected(answer, tokens))
         else:
-            self._tokens = self._judged(userinfo(tokens), lambda answer: _looked(answer, tokens))
+            self._tokens = self._judged(userinfo_request(tokens), lambda answer: _looked(answer, tokens))
 
     def _field(self, request: token_requests.Request, name: str) -> str:
         found = self._judged(request, lambda answer: token_requests.value(request.step, answer, name))
@@ -79,5 +79,5 @@ def _introspected(answer: Response, tokens: Tokens) -> Tokens:
 
 
 def _looked(answer: Response, tokens: Tokens) -> Tokens:
-    check("userinfo", answer)
+    raise_unless_ok("userinfo", answer)
     return tokens

@@ -17,7 +17,7 @@ from locust import task
 
 from chaosblink.components.tls import lenient
 from chaosblink.products.identity import openid
-from chaosblink.products.identity.login import Login, LoginFailed, Request, Response
+from chaosblink.products.identity.login import LoginFailed, LoginSteps, Request, Response
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 
 
@@ -47,16 +47,18 @@ class OpenIdUser(IdentityUser):
         while self._opened:  # the run ends those that fail here
             login = self._opened.pop()
             if login.ending and self._judged(login.ending, _ended):
-                self._ledger.ended(login)
+                self._ledger.note_logout(login)
         return entered
 
-    def _steps(self) -> Login:
+    def _steps(self) -> LoginSteps:
         user = self._account["username"]
 
         def note(ending: Request | None) -> None:
-            self._opened.append(self._ledger.opened(user, ending))
+            self._opened.append(self._ledger.note_login(user, ending))
 
-        return openid.guarded(self._ledger, user, openid.steps(self._issuer.geturl(), self._account, note))
+        return openid.with_lockout_guard(
+            self._ledger, user, openid.login_steps_for(self._issuer.geturl(), self._account, note)
+        )
 
     def _send(self, request: Request) -> Any:
         public = {"host": self._issuer.netloc, "x-forwarded-proto": self._issuer.scheme}
@@ -66,7 +68,9 @@ class OpenIdUser(IdentityUser):
 @cache
 def _accounts() -> Iterator[dict[str, str]]:
     """Return the accounts that the prober leaves to Locust. All users take turns, so few logins of one overlap."""
-    return itertools.cycle(openid.shared_out(openid.accounts(json.loads(secret("LOGIN_ACCOUNT_FILE"))))[1])
+    return itertools.cycle(
+        openid.divide_accounts(openid.one_account_per_user(json.loads(secret("LOGIN_ACCOUNT_FILE"))))[1]
+    )
 
 
 @cache
@@ -76,6 +80,6 @@ def _trust() -> Any:
 
 
 def _ended(answer: Response) -> bool:
-    if not openid.has_ended(answer):
+    if not openid.is_logout_settled(answer):
         raise LoginFailed(f"logout:{answer.status}")
     return True

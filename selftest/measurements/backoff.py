@@ -39,7 +39,9 @@ class Client:
 
     def write(self, target: Target, pause: Callable[[int], float], over: threading.Event) -> None:
         """Write until `over` is set, and reconnect after each error."""
-        given = libpq.parameters(*target.endpoint("postgresql"), "chaos", "chaos", target.secret("chaos-password"))
+        given = libpq.connection_parameters(
+            *target.endpoint("postgresql"), "chaos", "chaos", target.secret("chaos-password")
+        )
         failed = 0
         while not over.wait(pause(failed) if failed else random.uniform(0, EVERY_S)):
             self.connections += 1

@@ -50,7 +50,9 @@ def create_mailboxes(trial: Trial) -> None:
     table = re.search(r"CREATE TABLE IF NOT EXISTS mailboxes[^']*", (CHART / "files/webmail/prepare.php").read_text())
     assert table, "prepare.php no longer creates the table mailboxes: update this entry"
     primary, password = trial.target.instances("postgresql")[0], trial.target.secret("mail-password")
-    with libpq.connect(**libpq.parameters(primary.address, primary.port, "mail", "mail", password)) as database:
+    with libpq.connect(
+        **libpq.connection_parameters(primary.address, primary.port, "mail", "mail", password)
+    ) as database:
         database.execute(table[0])
         database.execute("INSERT INTO mailboxes (address, password) SELECT unnest(%s::text[]), '*'", [USERS])
 

@@ -108,7 +108,7 @@ def test_thawed_primary(trial: Trial) -> None:
     trial.misconfigure("postgresql/guard.sh", 'fence "another server is the primary"', ":")
     primary, *standbys = started(trial)
     with trial.component("postgresql").client(primary) as connection:
-        connection.execute(postgresql.TABLE)
+        connection.execute(postgresql.CREATE_OPS_TABLE)
     assert insert(trial) == primary.name
     with trial.fault("pause", primary):
         until(lambda: insert(trial) in [each.name for each in standbys], WITHIN_S, "a new primary acknowledges")
@@ -148,12 +148,12 @@ def insert(trial: Trial) -> str:
     """Record one write to the first host that takes writes; return the server that acknowledged it, if any."""
     servers, start = trial.target.instances("postgresql"), time.monotonic_ns()
     hosts, password = ",".join(each.address for each in servers), trial.target.secret("chaos-password")
-    given = libpq.parameters(hosts, servers[0].port, "chaos", "chaos", password)
+    given = libpq.connection_parameters(hosts, servers[0].port, "chaos", "chaos", password)
     outcome: Outcome
     try:
         with libpq.connect(**given, target_session_attrs="read-write") as connection:
             # A commit may wait for a standby for ever, and statement_timeout would acknowledge it.
-            deadline = threading.Timer(10, libpq.cut, [connection])
+            deadline = threading.Timer(10, libpq.cut_connection, [connection])
             deadline.start()
             try:
                 rows = connection.execute(postgresql.INSERT, {"run": "track-record", "id": str(start)}).fetchall()
@@ -161,7 +161,7 @@ def insert(trial: Trial) -> str:
                 deadline.cancel()
         outcome, reason, server = "ok", "", server_name_at(servers, rows[0][0])
     except psycopg.Error as error:
-        outcome, reason, server = "unknown", postgresql.reason(error), ""
+        outcome, reason, server = "unknown", postgresql.short_reason(error), ""
     times = start, start, time.monotonic_ns()
     done = Operation("postgresql/fresh", "insert", str(start), *times, outcome, reason, server)
     append_records(trial.folder / HISTORY, [done])

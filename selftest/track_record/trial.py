@@ -22,8 +22,8 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.recording import round_folder
 from chaosblink.recording.files import FINAL_READS, HISTORY, TIMELINE
 from chaosblink.system.child_process import ChildProcess

@@ -21,7 +21,7 @@ from chaosblink.clients.spec import secret
 from chaosblink.components import https
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import Person
-from chaosblink.products.identity.login_path import log_in, people
+from chaosblink.products.identity.login_path import log_in, seeded_people
 from chaosblink.waiting import Timeout, until
 
 WATCHED_S = 30.0
@@ -127,7 +127,7 @@ def added(target: Target, client: httpx.Client) -> Iterator[tuple[Person, str]]:
     }
     user_id = str(client.post("/v2/users/human", json=body).raise_for_status().json()["userId"])
     try:
-        yield replace(people(login_route(target))[0], login_name=name, password=password), user_id
+        yield replace(seeded_people(login_route(target))[0], login_name=name, password=password), user_id
     finally:
         client.delete(f"/v2/users/{user_id}").raise_for_status()
 

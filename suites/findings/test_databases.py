@@ -26,7 +26,7 @@ from blinkchamber.conformance.scratch import Process, address
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay
@@ -77,7 +77,7 @@ def lonely_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[t
 
 
 def _pings(place: str, port: int) -> bool:
-    with connection(place, port, password=None) as client:
+    with connect(place, port, password=None) as client:
         return bool(client.ping())
 
 
@@ -104,7 +104,7 @@ def test_9_a_master_without_replica_cannot_fail_over(lonely_master: tuple[str, s
     With `master.replicaCount=5` and three replicas, this is the state of the fourth and fifth set.
     """
     _, sentinel = lonely_master
-    with connection(sentinel, 26379, password=None) as asked, pytest.raises(ResponseError, match="NOGOODSLAVE"):
+    with connect(sentinel, 26379, password=None) as asked, pytest.raises(ResponseError, match="NOGOODSLAVE"):
         asked.execute_command("SENTINEL", "FAILOVER", "set-4")
 
 
@@ -294,7 +294,7 @@ def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> N
 def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> None:
     """Known defect of the design: the documented Redis health check fails, because it sends no password."""
     for instance in deployed(target, "redis"):
-        with pytest.raises(AuthenticationError), connection(instance.address, instance.port, password=None) as asked:
+        with pytest.raises(AuthenticationError), connect(instance.address, instance.port, password=None) as asked:
             asked.ping()
         with Redis(target).client(instance) as knows:
             assert knows.ping() is True, instance.name

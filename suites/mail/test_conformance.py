@@ -222,7 +222,7 @@ def test_mail_for_a_full_mailbox_is_refused(mailfront: Mail) -> None:
     """Mail for a full mailbox is refused."""
     person = f"{new()}@{DOMAIN}"
     target = mailfront.target
-    place = libpq.parameters(*target.endpoint("postgresql"), "mail", "mail", target.secret("mail-password"))
+    place = libpq.connection_parameters(*target.endpoint("postgresql"), "mail", "mail", target.secret("mail-password"))
     with libpq.connect(**place) as asked:
         asked.execute("INSERT INTO mailboxes SELECT %s, password, 20000 FROM mailboxes LIMIT 1", (person,))
         try:

@@ -13,7 +13,7 @@ from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.conformance.live import apply_rules
 from chaosblink.platforms import Instance, Target, server_name_at
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.recording.rule_results import PASS
 from chaosblink.waiting import until
 
@@ -169,7 +169,7 @@ def test_no_server_answers_without_the_right_password(target: Target) -> None:
         for password in (None, "wrong"):
             with (
                 pytest.raises(AuthenticationError),
-                connection(instance.address, instance.port, password) as client,
+                connect(instance.address, instance.port, password) as client,
             ):
                 client.get("anything")
 

@@ -8,7 +8,7 @@ from typing import Any
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, server_name_at
-from chaosblink.products.redis.check import no_quorum
+from chaosblink.products.redis.check import why_no_quorum
 from chaosblink.waiting import Timeout, until
 
 DOWN = {"s_down", "o_down", "disconnected"}
@@ -114,4 +114,4 @@ def test_a_majority_is_needed_and_there_is_one(target: Target) -> None:
         for name, master in masters.items():
             assert int(master["quorum"]) == majority, f"{instance.name}, {name}: quorum {master['quorum']}"
             with Sentinel(target).client(instance) as client:
-                assert no_quorum(client, name, must_answer=True) == ""
+                assert why_no_quorum(client, name, must_answer=True) == ""

@@ -28,9 +28,9 @@ from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.redis.link import RedisRoute
-from chaosblink.products.vault.writer import VaultRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.vault.route import VaultRoute
 from chaosblink.system import plugins
 
 PORT = 17480

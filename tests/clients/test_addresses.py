@@ -22,8 +22,8 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.writer import Connection, cut_off
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.postgresql.writer import Connection, is_closed_by_server
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
 from tests.support.claims import free_port
 
@@ -133,7 +133,7 @@ def test_an_unanswered_read_is_a_failure(tmp_path: Path) -> None:
 
 
 def test_a_read_falls_back_to_the_other_server_after_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.products.redis.writer.MEMBER_WITHIN_S", 30)
+    monkeypatch.setattr("chaosblink.products.redis.writer.ASK_NEXT_SERVER_AFTER_S", 30)
 
     async def asked() -> str:
         loading, fine = FakeRedis(b"-LOADING Redis is loading the dataset in memory\r\n"), FakeRedis()
@@ -224,13 +224,13 @@ def connection_on(end: socket.socket) -> Connection:
 
 def test_an_idle_connection_is_dropped_when_its_server_closes_or_terminates_it() -> None:
     ours, theirs = socket.socketpair()
-    assert not cut_off(connection_on(ours))
+    assert not is_closed_by_server(connection_on(ours))
     theirs.send(b"E")
-    assert cut_off(connection_on(ours))
+    assert is_closed_by_server(connection_on(ours))
     ours.recv(1)
-    assert not cut_off(connection_on(ours))
+    assert not is_closed_by_server(connection_on(ours))
     theirs.close()
-    assert cut_off(connection_on(ours))
+    assert is_closed_by_server(connection_on(ours))
     ours.close()
 
 

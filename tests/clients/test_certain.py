@@ -29,7 +29,7 @@ def attempt(sent: bool) -> Attempt:
 
 def outcome(protocol: object, error: BaseException, sent: bool) -> tuple[str, str]:
     """The verdict of a protocol's list on an error."""
-    return judge(error, attempt(sent), protocol.is_certain(error), protocol.reason(error))  # type: ignore[attr-defined]
+    return judge(error, attempt(sent), protocol.proves_no_write(error), protocol.short_reason(error))  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize(

@@ -14,11 +14,12 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import asking
 from chaosblink.instances import Instance
-from chaosblink.products.redis.link import RedisRoute
-from chaosblink.products.redis.writer import key
+from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.writer import list_key
+from chaosblink.products.vault.route import VaultRoute
 from chaosblink.products.vault.server import HOST
 from chaosblink.products.vault.store import Vault
-from chaosblink.products.vault.writer import VaultRoute, folder
+from chaosblink.products.vault.writer import secrets_folder
 from chaosblink.waiting import until
 from tests.support.servers.loopback import HERE, PASSWORD, start_redis
 
@@ -58,7 +59,7 @@ def route(vault: ScratchVault, secrets: Path) -> VaultRoute:
 def test_a_standby_of_vault_shows_its_own_copy(pair: tuple[ScratchVault, ScratchVault], tmp_path: Path) -> None:
     leader = pair[0]
     for identity in IDS:
-        place = f"secret/data/{folder('run')}/{identity}"
+        place = f"secret/data/{secrets_folder('run')}/{identity}"
         leader.ask("POST", place, {"data": {"chaos": "1"}}).raise_for_status()
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     instances.append(Instance("vault-2", "vault", 2, HERE, 1, ""))
@@ -72,7 +73,7 @@ def test_a_standby_of_vault_shows_its_own_copy(pair: tuple[ScratchVault, Scratch
 def test_a_standby_that_cannot_be_read_must_have_applied_the_log(
     pair: tuple[ScratchVault, ScratchVault], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pair[0].ask("POST", f"secret/data/{folder('log')}/a", {"data": {"chaos": "1"}}).raise_for_status()
+    pair[0].ask("POST", f"secret/data/{secrets_folder('log')}/a", {"data": {"chaos": "1"}}).raise_for_status()
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     vault = replace(route(pair[0], tmp_path), standby_reads=False)
     spec = Spec("log", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(vault)
@@ -90,7 +91,7 @@ def test_a_replica_of_redis_is_read_once_it_has_caught_up(tmp_path: Path, passwo
             link.config_set("masterauth", PASSWORD)
             link.replicaof(HERE, str(master.port))
         with redis.Redis(HERE, master.port, password=PASSWORD) as link:
-            link.rpush(key("run", "redis-1/fresh"), *IDS)
+            link.rpush(list_key("run", "redis-1/fresh"), *IDS)
         instances = [
             Instance("redis-master-0", "redis", 0, HERE, master.port, ""),
             Instance("redis-replica-0", "redis", 0, HERE, replica.port, ""),
@@ -138,7 +139,7 @@ def test_a_returned_master_gets_time_to_step_down(steps_down, second, tmp_path, 
     try:
         with redis.Redis(HERE, new.port, password=PASSWORD) as link:
             link.config_set("repl-diskless-sync-delay", 0)
-            link.rpush(key("run", "redis-1/fresh"), *IDS)
+            link.rpush(list_key("run", "redis-1/fresh"), *IDS)
         instances = [Instance(f"redis-{each.port}", "redis", 0, HERE, each.port, "") for each in (new, old)]
         paths = [PathSpec("redis-1/fresh", 1, 1)]
         spec = Spec("run", str(tmp_path), paths, instances, secrets=str(password_file.parent))

@@ -19,7 +19,8 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.vault.writer import VaultPath, VaultRoute
+from chaosblink.products.vault.route import VaultRoute
+from chaosblink.products.vault.writer import VaultPath
 from chaosblink.waiting import until
 from loadtests import shapes
 from tests.support.servers import fake_identity

@@ -16,9 +16,9 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import focus_paths, patient_paths
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.postgresql.writer import TABLE
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.writer import CREATE_OPS_TABLE
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.waiting import until
 from tests.support.clients.patient import LAST_ANSWER_MS, succeed, write
 from tests.support.servers.loopback import HERE, PASSWORD
@@ -26,7 +26,7 @@ from tests.support.servers.loopback import HERE, PASSWORD
 
 @pytest.fixture
 def database(postgresql, password_file, tmp_path, administrator):
-    administrator.execute(TABLE)
+    administrator.execute(CREATE_OPS_TABLE)
     servers = [Instance(f"postgresql-{n}", "postgresql", n, *at, "") for n, at in enumerate([("127.0.0.2", 1)] * 2)]
     servers[1] = replace(servers[1], address=HERE, port=postgresql.port)
     return Spec("patient", str(tmp_path), [], servers).using(PostgresqlRoute(HERE, postgresql.port, str(password_file)))

@@ -25,7 +25,8 @@ from psycopg.rows import dict_row
 from blinkchamber.locations import CHART
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, cut
+from chaosblink.products.postgresql.libpq import cut_connection
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -101,7 +102,7 @@ def give_up_a_commit(pgpool: Server, postgresql: Server, number: int) -> None:
             until(lambda: committing(administrator) - earlier, within=60, what="the commit waits")
             until(lambda: processes(pgpool, port) == [psutil.STATUS_SLEEPING], within=60, what="PgPool waits too")
         finally:
-            cut(client)
+            cut_connection(client)
         with pytest.raises(psycopg.OperationalError):
             writing.result()
 

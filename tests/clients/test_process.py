@@ -17,8 +17,8 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import read_events, read_operations
 from chaosblink.observer.spec import ObserverSpec, Processes
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.waiting import until
 
 HERE = "127.0.0.1"

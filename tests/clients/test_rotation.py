@@ -86,7 +86,7 @@ def test_postgresqls_clients_take_the_next_leased_account(postgresql, administra
         servers = [Instance("one", "postgresql", 0, HERE, postgresql.port, "")]
         store = stores.of(Spec("run", str(tmp_path), [], servers, services=services), "postgresql")
         with store._route.connect() as link:
-            [concern] = check._password(link, store._route, Demand(10**10, 30))
+            [concern] = check._check_password_expiry(link, store._route, Demand(10**10, 30))
         assert isinstance(concern, Obstacle) is not bool(owner)
         if owner:
             lease("second", "the-next-one")

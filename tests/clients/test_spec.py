@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.clients.spec import Spec, read_spec
 from chaosblink.instances import Service
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.redis.route import RedisRoute
 
 
 def test_a_client_reads_each_secret_by_its_name(tmp_path: Path) -> None:

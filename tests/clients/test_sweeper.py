@@ -18,7 +18,8 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import read_operations
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, parameters
+from chaosblink.products.postgresql.libpq import connect, connection_parameters
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.recording.files import PATIENT
 from chaosblink.waiting import until
@@ -65,7 +66,9 @@ def waiting(administrator):
 
 
 def test_abandoned_commits_are_cancelled_but_patient_and_foreign_ones_are_not(spec, postgresql, administrator):
-    other = connect(**parameters(HERE, postgresql.port, "app", "chaos", PASSWORD) | {"application_name": "theirs"})
+    other = connect(
+        **connection_parameters(HERE, postgresql.port, "app", "chaos", PASSWORD) | {"application_name": "theirs"}
+    )
     seen = []
 
     def many_were_abandoned():

@@ -25,7 +25,7 @@ from chaosblink.components.server import Known
 from chaosblink.instances import Instance, PlatformError, Service
 from chaosblink.observer.watches import Watch
 from chaosblink.products.postgresql.applications import sqlalchemy_client
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
 from tests.support.claims import free_port

@@ -28,7 +28,7 @@ from chaosblink.injection.agent.partition import Partition
 from chaosblink.injection.agent.subjects import Pod
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject, inject_planned
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import until
 from tests.support.injection import two_servers
 from tests.support.injection.two_servers import PASSWORD, ask
@@ -92,7 +92,7 @@ def test_lag_holds_writes_back_until_it_is_undone(pair, injected):
     ask(pair.neighbour, "REPLICAOF", pair.victim.address, pair.victim.port)
     until(lambda: ask(pair.neighbour, "GET", "load"), 30, "the replica follows")
     followers = {pair.neighbour.name: pair.neighbour.address}
-    with injected(pair, "lag", followers=followers), connection(pair.victim.address, 6379, PASSWORD) as master:
+    with injected(pair, "lag", followers=followers), connect(pair.victim.address, 6379, PASSWORD) as master:
         master.set("late", 1)
         assert master.wait(1, 500) == 0
     until(lambda: ask(pair.neighbour, "GET", "late"), 30, "the replica catches up")

@@ -34,5 +34,7 @@ def test_only_a_refusal_of_the_account_counts_as_a_wrong_password(severity, mess
         listener.settimeout(30)
         pool.submit(refuse, listener, severity, message, after_password)
         with pytest.raises(psycopg.OperationalError) as raised:
-            libpq.connect(**libpq.parameters(*listener.getsockname(), "shop", "shop", "old") | {"sslmode": "disable"})
-    assert writer.reason(raised.value) == reason
+            libpq.connect(
+                **libpq.connection_parameters(*listener.getsockname(), "shop", "shop", "old") | {"sslmode": "disable"}
+            )
+    assert writer.short_reason(raised.value) == reason

@@ -31,8 +31,8 @@ def as_hvac(port, ca_file):
 
 
 CLIENTS = {
-    "redis-py": lambda port, _: server.connection(HERE, port, "word").ping(),
-    "redis-py with asyncio": lambda port, _: asyncio.run(link.connection(HERE, port, "word", 10).connect()),
+    "redis-py": lambda port, _: server.connect(HERE, port, "word").ping(),
+    "redis-py with asyncio": lambda port, _: asyncio.run(link.new_connection(HERE, port, "word", 10).connect()),
     "hvac": as_hvac,
     "paths": lambda port, ca: httpx.get(f"https://{HERE}:{port}", verify=tls_context(ca, ""), trust_env=False),
 }

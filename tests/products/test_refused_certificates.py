@@ -24,7 +24,7 @@ SSL_REQUEST_LENGTH = 8
 
 
 def postgresql(port: int, _ca_file: Path) -> None:
-    libpq.connect(**libpq.parameters(HERE, port, "chaos", "chaos", "word"))
+    libpq.connect(**libpq.connection_parameters(HERE, port, "chaos", "chaos", "word"))
 
 
 def in_python(port: int, ca_file: Path) -> None:
@@ -34,7 +34,7 @@ def in_python(port: int, ca_file: Path) -> None:
 
 CLIENTS: dict[str, tuple[Callable[[int, Path], None], type[Exception]]] = {
     "libpq": (postgresql, psycopg.OperationalError),
-    "redis-py": (lambda port, _: redis.connection(HERE, port, "word").ping(), NoConnection),
+    "redis-py": (lambda port, _: redis.connect(HERE, port, "word").ping(), NoConnection),
     "ssl": (in_python, ssl.SSLCertVerificationError),
 }
 

@@ -7,7 +7,7 @@ import pytest
 from chaosblink.components.rules import Assumed, NotUnderstood
 from chaosblink.products.redis import settings as of_redis
 from chaosblink.products.redis import understood
-from chaosblink.products.redis.readings import State, View
+from chaosblink.products.redis.readings import SentinelView, ServerState
 from chaosblink.products.vault import settings as of_vault
 
 
@@ -23,7 +23,10 @@ from chaosblink.products.vault import settings as of_vault
     ],
 )
 def test_settings_of_other_versions_of_redis(version, settings, names):
-    assert list(of_redis.doubts(State({"INFO": {"redis_version": version}, "CONFIG GET": settings}))) == names
+    assert (
+        list(of_redis.doubtful_settings(ServerState({"INFO": {"redis_version": version}, "CONFIG GET": settings})))
+        == names
+    )
 
 
 def test_only_a_foreign_module_is_named():
@@ -44,7 +47,7 @@ def test_only_a_foreign_module_is_named():
 )
 def test_a_name_that_may_vanish_with_its_server(watched, followed, place, kinds):
     servers = SimpleNamespace(parts={"redis": SimpleNamespace(written={place: []})})
-    views = {"s1": View({"ip": watched}, [{"ip": "10.0.0.2", "master-host": followed}])}
+    views = {"s1": SentinelView({"ip": watched}, [{"ip": "10.0.0.2", "master-host": followed}])}
     assert [type(each) for each in understood._dependence_on_dns(servers, views, {})] == kinds
 
 
@@ -60,7 +63,7 @@ def test_a_name_that_may_vanish_with_its_server(watched, followed, place, kinds)
     ],
 )
 def test_settings_of_vault(settings, names):
-    assert list(of_vault.in_configuration(of_vault.flat(settings))) == names
+    assert list(of_vault.doubts_in_configuration(of_vault.flatten(settings))) == names
 
 
 @pytest.mark.parametrize(
@@ -77,8 +80,10 @@ def test_settings_of_vault(settings, names):
     ],
 )
 def test_states_of_vault(status, is_named):
-    assert list(of_vault.in_status(status)) == list(status) * is_named
+    assert list(of_vault.doubts_in_status(status)) == list(status) * is_named
 
 
 def test_a_server_that_has_been_dead_for_a_day_may_be_removed():
-    assert not of_vault.in_autopilot({"cleanup_dead_servers": True, "dead_server_last_contact_threshold": "24h0m0s"})
+    assert not of_vault.doubts_in_autopilot(
+        {"cleanup_dead_servers": True, "dead_server_last_contact_threshold": "24h0m0s"}
+    )

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import waits
-from chaosblink.products.postgresql.repmgr_conf import parsed
+from chaosblink.products.postgresql.repmgr_conf import parse_lines
 from tests.support.fake_target import fake_target
 from tests.support.servers.provider import serving
 
@@ -21,23 +21,23 @@ def ranges(found):
 
 
 def test_settings_that_are_left_out_have_the_products_defaults():
-    assert ranges(waits.of_patroni("{}")) == [(9000, 30_000, "ttl")]
-    assert ranges(waits.of_repmgr(dict(parsed(REPMGR)))) == [
+    assert ranges(waits.patroni_waits("{}")) == [(9000, 30_000, "ttl")]
+    assert ranges(waits.repmgr_waits(dict(parse_lines(REPMGR)))) == [
         (25_000, 27_000, "reconnect_attempts", "reconnect_interval")
     ]
-    assert ranges(waits.of_pgpool(PGPOOL)) == [(1500, 30_000, "health_check_period")]
+    assert ranges(waits.pgpool_waits(PGPOOL)) == [(1500, 30_000, "health_check_period")]
 
 
 @pytest.mark.parametrize(
     "found",
     [
-        waits.of_patroni(""),
-        waits.of_patroni("[]"),
-        waits.of_repmgr({}),
-        waits.of_repmgr(dict(parsed(REPMGR.replace("automatic", "manual")))),
-        waits.of_pgpool(PGPOOL | {"health_check_period": "0"}),
-        waits.of_pgpool(PGPOOL | {"health_check_period1": "5s"}),
-        waits.of_pgpool(PGPOOL | {"failover_on_backend_error": "on"}),
+        waits.patroni_waits(""),
+        waits.patroni_waits("[]"),
+        waits.repmgr_waits({}),
+        waits.repmgr_waits(dict(parse_lines(REPMGR.replace("automatic", "manual")))),
+        waits.pgpool_waits(PGPOOL | {"health_check_period": "0"}),
+        waits.pgpool_waits(PGPOOL | {"health_check_period1": "5s"}),
+        waits.pgpool_waits(PGPOOL | {"failover_on_backend_error": "on"}),
     ],
 )
 def test_a_setting_that_is_unknown_or_unused_gives_no_wait(found):
@@ -57,5 +57,5 @@ def test_patronis_api_is_asked_only_at_the_servers_own_address_or_in_its_contain
     target = fake_target(parts=parts, instances=lambda _: servers, output_of=inside)
     with serving(lambda request, _: (200, {"ttl": 45}) if request.path == "/config" else (404, "")) as port:
         monkeypatch.setattr(waits, "PATRONI_PORT", port)
-        found = waits.of_patroni(waits._from_patroni(target, servers[0]))
+        found = waits.patroni_waits(waits._configuration_from_api(target, servers[0]))
     assert [each.most_ms for each in found] == [45_000] * is_asked

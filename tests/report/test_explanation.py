@@ -8,7 +8,7 @@ import pytest
 from chaosblink.components.waits import LEADER, PROXY, Wait
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.impact.downtime import downtimes
-from chaosblink.products.postgresql.waits import of_patroni
+from chaosblink.products.postgresql.waits import patroni_waits
 from chaosblink.publish.outputs import render
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import traits
@@ -113,12 +113,12 @@ def test_a_recording_alone_gives_the_sentence_and_one_without_waits_still_opens(
 
 
 def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():
-    usual = [*of_patroni("{}")]
+    usual = [*patroni_waits("{}")]
     assert "(`ttl`)." in said(leader=24, waits=usual)
     limit = "That must be at least 20 s, and at least `loop_wait` + 2 x `retry_timeout`, now 30 s"
     assert any(limit in wait.limit for wait in usual)
     for ttl in (10, 20):
-        sentence = said(leader=19, fresh=19, waits=of_patroni(json.dumps({"ttl": ttl, "loop_wait": 2})))
+        sentence = said(leader=19, fresh=19, waits=patroni_waits(json.dumps({"ttl": ttl, "loop_wait": 2})))
         assert "Patroni waits up to 20 s for its leader." in sentence
         assert "ttl" not in sentence
 
@@ -133,13 +133,13 @@ def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():
     ],
 )
 def test_patronis_start_timeout_counts_only_if_it_outlives_a_kill(spared, fault, name):
-    assert f"(`{name}`)" in said(leader=24, fault=fault, waits=of_patroni('{"master_start_timeout": 20}', spared))
+    assert f"(`{name}`)" in said(leader=24, fault=fault, waits=patroni_waits('{"master_start_timeout": 20}', spared))
 
 
 def test_a_wait_that_outlasts_the_fault_is_named():
     held = {"leader": 0, "undone": 20, "settings": {"held_until": T0 + 20 * SECOND}}
-    assert "300 s to start it again (`primary_start_timeout`)" in said(waits=of_patroni("{}", spared=True), **held)
-    assert "`" not in said(waits=of_patroni("{}"), **held)
+    assert "300 s to start it again (`primary_start_timeout`)" in said(waits=patroni_waits("{}", spared=True), **held)
+    assert "`" not in said(waits=patroni_waits("{}"), **held)
 
 
 @pytest.mark.parametrize("at_once", [0, 0.5])
@@ -156,7 +156,7 @@ def test_a_comparison_lists_the_live_settings_that_changed(tmp_path):
         run = build(tmp_path / name, ["postgresql-primary-kill"], rounds=1)
         more = {
             "settings": {"postgresql": {"replication": replication}},
-            "waits": [*map(asdict, of_patroni(configuration))],
+            "waits": [*map(asdict, patroni_waits(configuration))],
         }
         for file in (run / "run.json", *run.glob("*/round-01/round.json")):
             file.write_text(json.dumps(json.loads(file.read_text()) | more))

@@ -12,19 +12,19 @@ from typing import ClassVar
 
 from chaosblink.components.entry import CA, Entry, Setting, Values
 
-ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
+ZITADEL_ACCOUNT_KEYS = ("login_client_token", "login_client_id", "redirect_uri")
 """Further values of the account; the first one selects ZITADEL's way to log in."""
-LOGIN = ("login", "login_service")
+LOGIN_METHOD_KEYS = ("login", "login_service")
 """The settings that choose one of ZITADEL's ways to log in."""
 BCRYPT_COST = "bcrypt_cost"
-ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
+ISSUER_PATTERN = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
 
 
 class IdentityEntry(Entry):
     """The issuer, a test user and a client, and the way to log in."""
 
     settings: ClassVar = {
-        "issuer": Setting("a URL, as in https://id.example.com", ISSUER, required=True),
+        "issuer": Setting("a URL, as in https://id.example.com", ISSUER_PATTERN, required=True),
         "login": Setting("forms or api", "forms|api"),
         "login_service": Setting(
             "a Service and its port, as in zitadel-login:3000", r"[a-z0-9][a-z0-9.-]*:\d{1,5}", is_endpoint=True
@@ -33,7 +33,7 @@ class IdentityEntry(Entry):
     }
     needs_account = True
     account = ("username", "password", "client_id")
-    optional_account = ("client_secret", *ZITADEL, CA)
+    optional_account = ("client_secret", *ZITADEL_ACCOUNT_KEYS, CA)
     has_data = takes_may_lose = False
 
     @classmethod
@@ -41,8 +41,8 @@ class IdentityEntry(Entry):
         """Return the account's values that the chosen way to log in needs."""
         if values.get("login") == "forms":
             return (*cls.account, "redirect_uri")
-        if any(name in values for name in (*LOGIN, ZITADEL[0])):
-            return (*cls.account, *ZITADEL)
+        if any(name in values for name in (*LOGIN_METHOD_KEYS, ZITADEL_ACCOUNT_KEYS[0])):
+            return (*cls.account, *ZITADEL_ACCOUNT_KEYS)
         return cls.account
 
     @classmethod
@@ -55,5 +55,5 @@ class IdentityEntry(Entry):
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
         """Return our clients' settings and secrets, with the whole account as one further JSON file."""
         settings, secrets = super().for_clients(values, host)
-        account = secrets | {name: values[name] for name in LOGIN if name in values}
+        account = secrets | {name: values[name] for name in LOGIN_METHOD_KEYS if name in values}
         return settings, secrets | {"account": json.dumps(account)}

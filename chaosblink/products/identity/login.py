@@ -19,12 +19,12 @@ from urllib.parse import parse_qs, parse_qsl, quote_plus, urlencode, urlsplit
 
 from chaosblink.clients import quotes
 
-FORM = {"content-type": "application/x-www-form-urlencoded"}
-SESSION_API = "the session API, without a login page"
-ABOUT_THE_PASSWORD = re.compile("password|credentials|locked", re.IGNORECASE)
-PAGE = "the page of login v2 and the session API"
-"""This and `SESSION_API` are the report's words for what a login went through."""
-_MOST_REDIRECTS = 4
+FORM_HEADERS = {"content-type": "application/x-www-form-urlencoded"}
+VIA_SESSION_API = "the session API, without a login page"
+MENTIONS_PASSWORD = re.compile("password|credentials|locked", re.IGNORECASE)
+VIA_LOGIN_PAGE = "the page of login v2 and the session API"
+"""This and `VIA_SESSION_API` are the report's words for what a login went through."""
+_MAX_REDIRECTS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,9 +40,9 @@ class Person:
     login_client_id: str = "chaosblink"
     """The user id that belongs to the token: ZITADEL lets no other user finish the login."""
     client_secret: str = field(default="", repr=False)
-    session_s: int = 0
+    session_lifetime_s: int = 0
     """The lifetime of a session in seconds; 0 for one that never expires."""
-    page_at: str = ""
+    login_page_address: str = ""
     """Address and port of the login page of login v2; empty if it is not requested."""
 
 
@@ -83,7 +83,7 @@ class Tokens:
     """`sessionId` and `sessionToken`, with which the login page signs the person in again without a password."""
     lasts_s: float = 0
     """Seconds until the login ends unless it is renewed; 0 if the provider does not say."""
-    way: str = SESSION_API
+    via: str = VIA_SESSION_API
     """What the login went through, in the report's words."""
 
 
@@ -104,9 +104,9 @@ class WrongPassword(LoginFailed):
     """The provider has refused the password, and may lock the user out after further tries."""
 
 
-Login = Generator[Request, Response, Tokens]
+LoginSteps = Generator[Request, Response, Tokens]
 """A login in progress: it yields each request, is sent the response, and returns the tokens."""
-Opened = Callable[[Request | None], None]
+OnSessionOpened = Callable[[Request | None], None]
 """Called as soon as a login has a session, with the request that ends it; None if the provider offers none."""
 
 
@@ -132,7 +132,7 @@ class Authorization:
         }
         return Request("authorize", "GET", f"/oauth/v2/authorize?{urlencode(query)}", headers or {})
 
-    def finish(self, address: str) -> Login:
+    def finish(self, address: str) -> LoginSteps:
         """Check the address to which the user returns, then get the tokens and the user's subject."""
         query = parse_qs(urlsplit(address).query)
         if not address.startswith(self._person.redirect_uri):
@@ -140,15 +140,15 @@ class Authorization:
         if query.get("state") != [self._state]:
             raise LoginFailed("callback:wrong-state")
         if not query.get("code"):
-            raise LoginFailed("callback:no-code", _error_in(address))
-        tokens = yield from _exchange(self._person, query["code"][0], self._verifier)
-        subject = value_of("userinfo", (yield userinfo(tokens)), "sub")
-        if subject != _claims("userinfo", tokens.id_token).get("sub"):
+            raise LoginFailed("callback:no-code", _error_in_url(address))
+        tokens = yield from _exchange_code(self._person, query["code"][0], self._verifier)
+        subject = json_field("userinfo", (yield userinfo_request(tokens)), "sub")
+        if subject != _unverified_claims("userinfo", tokens.id_token).get("sub"):
             raise LoginFailed("userinfo:other-subject")
         return replace(tokens, subject=subject)
 
 
-def login(person: Person, earlier: Tokens | None = None, opened: Opened = lambda _: None) -> Login:
+def login(person: Person, earlier: Tokens | None = None, opened: OnSessionOpened = lambda _: None) -> LoginSteps:
     """Log in through ZITADEL's session API; LoginFailed at the first step that goes wrong.
 
     The steps are authorize, session, password, callback, token and userinfo. With the tokens of an `earlier` login, its
@@ -160,29 +160,29 @@ def login(person: Person, earlier: Tokens | None = None, opened: Opened = lambda
     answer = yield _session_api_request(
         person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session}
     )
-    tokens = yield from authorization.finish(value_of("callback", answer, "callbackUrl"))
-    return replace(tokens, session=session, way=PAGE if person.page_at else SESSION_API)
+    tokens = yield from authorization.finish(json_field("callback", answer, "callbackUrl"))
+    return replace(tokens, session=session, via=VIA_LOGIN_PAGE if person.login_page_address else VIA_SESSION_API)
 
 
-def userinfo(tokens: Tokens) -> Request:
+def userinfo_request(tokens: Tokens) -> Request:
     """Return the request that an application repeats with its access token."""
     return Request("userinfo", "GET", "/oidc/v1/userinfo", {"authorization": f"Bearer {tokens.access_token}"})
 
 
-def check_password(person: Person, session_id: str) -> Request:
+def password_check_request(person: Person, session_id: str) -> Request:
     """Return the password check that a login page makes at login and before sensitive actions."""
     password = {"checks": {"password": {"password": person.password}}}
     return _session_api_request(person, "password", "PATCH", f"/v2/sessions/{session_id}", password)
 
 
-def check(step: str, answer: Response) -> None:
+def raise_unless_ok(step: str, answer: Response) -> None:
     """Raise LoginFailed unless the status is 2xx or 3xx."""
-    check_available(step, answer)
+    raise_if_unavailable(step, answer)
     if not 200 <= answer.status < 400:
         raise LoginFailed(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
-def check_available(step: str, answer: Response) -> None:
+def raise_if_unavailable(step: str, answer: Response) -> None:
     """Raise IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
     if answer.status >= 500 or (answer.status == 404 and b"unable to set instance" in answer.body):
         raise IdentityAway(f"{step}:{answer.status}", quotes.reason(answer.body))
@@ -192,45 +192,45 @@ def _authorize(person: Person, authorization: Authorization) -> Generator[Reques
     """Start a login, and return the id of its authorization request."""
     # The header says that our login page, and not ZITADEL's own, takes the request over.
     answer = yield authorization.request({"x-zitadel-login-client": person.login_client_id})
-    check("authorize", answer)
+    raise_unless_ok("authorize", answer)
     address = answer.headers.get("location", "")
     query = parse_qs(urlsplit(address).query)
     if not query.get("authRequest"):
-        raise LoginFailed("authorize:no-auth-request", _error_in(address))
-    if person.page_at:
+        raise LoginFailed("authorize:no-auth-request", _error_in_url(address))
+    if person.login_page_address:
         yield from _load_login_page(person, address)
     return query["authRequest"][0]
 
 
 def _load_login_page(person: Person, address: str) -> Generator[Request, Response, None]:
     """Load the first form of login v2. Only a browser can submit it."""
-    for _ in range(_MOST_REDIRECTS):
+    for _ in range(_MAX_REDIRECTS):
         target = urlsplit(address)._replace(scheme="", netloc="").geturl()
-        answer = yield Request("page", "GET", f"/{target.lstrip('/')}", to=person.page_at)
-        check("page", answer)
+        answer = yield Request("page", "GET", f"/{target.lstrip('/')}", to=person.login_page_address)
+        raise_unless_ok("page", answer)
         if not (address := answer.headers.get("location", "")):
             return
     raise LoginFailed("page:endless")
 
 
-def _error_in(address: str) -> str:
+def _error_in_url(address: str) -> str:
     return quotes.in_fields(dict(parse_qsl(urlsplit(address).query)))
 
 
-def _create_session(person: Person, opened: Opened) -> Generator[Request, Response, dict[str, str]]:
+def _create_session(person: Person, opened: OnSessionOpened) -> Generator[Request, Response, dict[str, str]]:
     """Create a session, check the password, and return the session's id and token."""
     user = {"checks": {"user": {"loginName": person.login_name}}}
-    lifetime = {"lifetime": f"{person.session_s}s"} if person.session_s else {}
+    lifetime = {"lifetime": f"{person.session_lifetime_s}s"} if person.session_lifetime_s else {}
     answer = yield _session_api_request(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
-    session_id = value_of("session", answer, "sessionId")
+    session_id = json_field("session", answer, "sessionId")
     opened(_session_api_request(person, "logout", "DELETE", f"/v2/sessions/{session_id}", {}))
-    answer = yield check_password(person, session_id)
-    if answer.status == 400 and ABOUT_THE_PASSWORD.search(message := quotes.reason(answer.body)):
+    answer = yield password_check_request(person, session_id)
+    if answer.status == 400 and MENTIONS_PASSWORD.search(message := quotes.reason(answer.body)):
         raise WrongPassword("password:400", message)
-    return {"sessionId": session_id, "sessionToken": value_of("password", answer, "sessionToken")}
+    return {"sessionId": session_id, "sessionToken": json_field("password", answer, "sessionToken")}
 
 
-def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Response, Tokens]:
+def _exchange_code(person: Person, code: str, verifier: str) -> Generator[Request, Response, Tokens]:
     """Exchange a code for tokens, and check that they are meant for this client."""
     form = {
         "grant_type": "authorization_code",
@@ -239,25 +239,29 @@ def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Re
         "client_id": person.client_id,
         "code_verifier": verifier,
     }
-    headers = FORM | basic(person.client_id, person.client_secret) if person.client_secret else FORM
+    headers = (
+        FORM_HEADERS | basic_auth_header(person.client_id, person.client_secret)
+        if person.client_secret
+        else FORM_HEADERS
+    )
     answer = yield Request("token", "POST", "/oauth/v2/token", headers, urlencode(form).encode())
-    access_token = value_of("token", answer, "access_token")
-    id_token = value_of("token", answer, "id_token")
-    tokens = Tokens(access_token, id_token, lasts_s=lasts_s(answer))
+    access_token = json_field("token", answer, "access_token")
+    id_token = json_field("token", answer, "id_token")
+    tokens = Tokens(access_token, id_token, lasts_s=stated_lifetime_s(answer))
     if "offline_access" in person.scope.split():
-        tokens = replace(tokens, refresh_token=value_of("token", answer, "refresh_token"))
-    audience = _claims("token", tokens.id_token).get("aud")
+        tokens = replace(tokens, refresh_token=json_field("token", answer, "refresh_token"))
+    audience = _unverified_claims("token", tokens.id_token).get("aud")
     if person.client_id not in (audience if isinstance(audience, list) else [audience]):
         raise LoginFailed("token:wrong-audience")
     return tokens
 
 
-def basic(name: str, secret: str) -> dict[str, str]:
+def basic_auth_header(name: str, secret: str) -> dict[str, str]:
     """Return a client's Authorization header; name and secret are form-encoded first (RFC 6749 section 2.3.1)."""
     return {"authorization": "Basic " + base64.b64encode(f"{quote_plus(name)}:{quote_plus(secret)}".encode()).decode()}
 
 
-def lasts_s(granted: Response) -> float:
+def stated_lifetime_s(granted: Response) -> float:
     """Return the lifetime that a token endpoint states for its refresh token, or for an access token without one."""
     grant = json.loads(granted.body)
     seconds = str(grant.get("refresh_expires_in" if grant.get("refresh_token") else "expires_in"))
@@ -269,9 +273,9 @@ def _session_api_request(person: Person, step: str, method: str, target: str, bo
     return Request(step, method, target, headers, json.dumps(body).encode())
 
 
-def value_of(step: str, answer: Response, name: str) -> str:
+def json_field(step: str, answer: Response, name: str) -> str:
     """Return a value of an answer's object as text; LoginFailed when the step failed or the answer lacks it."""
-    check(step, answer)
+    raise_unless_ok(step, answer)
     try:
         value = json.loads(answer.body)[name]
     except (ValueError, KeyError, TypeError):
@@ -279,7 +283,7 @@ def value_of(step: str, answer: Response, name: str) -> str:
     return str(value)
 
 
-def _claims(step: str, id_token: str) -> dict[str, Any]:
+def _unverified_claims(step: str, id_token: str) -> dict[str, Any]:
     """Return the claims unverified: the token came over TLS from the token endpoint (Core 3.1.3.7, item 6)."""
     try:
         payload = id_token.split(".")[1]

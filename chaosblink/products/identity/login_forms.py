@@ -12,22 +12,22 @@ from html.parser import HTMLParser
 from urllib.parse import urlencode, urlsplit
 
 from chaosblink.products.identity.login import (
-    ABOUT_THE_PASSWORD,
-    FORM,
+    FORM_HEADERS,
+    MENTIONS_PASSWORD,
     Authorization,
-    Login,
     LoginFailed,
-    Opened,
+    LoginSteps,
+    OnSessionOpened,
     Person,
     Request,
     Response,
     WrongPassword,
-    check,
-    check_available,
+    raise_if_unavailable,
+    raise_unless_ok,
 )
 
-FORMS = "the forms of login v1"
-MOST_REQUESTS = 12
+VIA_FORMS = "the forms of login v1"
+MAX_REQUESTS = 12
 """Pages and redirects of one login; it needs about six."""
 
 
@@ -93,47 +93,47 @@ def leads_to_forms(answer: Response) -> bool:
     return "authRequestID=" in answer.headers.get("location", "")
 
 
-def login(person: Person, opened: Opened = lambda _: None) -> Login:
+def login(person: Person, opened: OnSessionOpened = lambda _: None) -> LoginSteps:
     """Authorize, fill in the forms for name and password, and fetch the tokens; LoginFailed if a step goes wrong."""
     browser, authorization = Browser(), Authorization(person)
     answer = yield from browser.send(authorization.request())
-    check("authorize", answer)
+    raise_unless_ok("authorize", answer)
     if not leads_to_forms(answer):
         raise LoginFailed("authorize:no-forms")
-    address = yield from _through_the_pages(person, browser, answer, opened)
+    address = yield from _walk_through_pages(person, browser, answer, opened)
     tokens = yield from authorization.finish(address)
-    return replace(tokens, way=FORMS)
+    return replace(tokens, via=VIA_FORMS)
 
 
-def _through_the_pages(
-    person: Person, browser: Browser, answer: Response, opened: Opened
+def _walk_through_pages(
+    person: Person, browser: Browser, answer: Response, opened: OnSessionOpened
 ) -> Generator[Request, Response, str]:
     """Follow redirects and fill in each form once; return the address at the application."""
     filled: set[str] = set()
     step = "forms"
-    for _ in range(MOST_REQUESTS):
+    for _ in range(MAX_REQUESTS):
         if address := answer.headers.get("location", ""):
             if address.startswith(person.redirect_uri):
                 return address
-            request = Request("forms", "GET", _on_this_server(address))
+            request = Request("forms", "GET", _path_and_query(address))
         else:
-            request = _filled_in(person, step, answer, filled)
+            request = _form_submission(person, step, answer, filled)
         if request.step == "password":
             opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
         step = request.step
         answer = yield from browser.send(request)
-        check_available(step, answer)
+        raise_if_unavailable(step, answer)
     raise LoginFailed("forms:endless")
 
 
-def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) -> Request:
+def _form_submission(person: Person, step: str, answer: Response, filled: set[str]) -> Request:
     """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
     page = Page(answer.body)
     if message := page.texts["error"]:
-        is_wrong_password = step == "password" and ABOUT_THE_PASSWORD.search(message)
+        is_wrong_password = step == "password" and MENTIONS_PASSWORD.search(message)
         error_class = WrongPassword if is_wrong_password else LoginFailed
         raise error_class(f"{step}:refused", message)
-    check(step, answer)
+    raise_unless_ok(step, answer)
     form = page.form
     entries = {"password": person.password, "skip": "true", "loginName": person.login_name}  # the first that fits
     if "id" in form.hidden and not form.fields - {""}:  # the last page of a native application's login
@@ -144,10 +144,10 @@ def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) ->
     filled.add(name)
     body = urlencode(form.hidden | {name: entries[name]}).encode()
     next_step = "name" if name == "loginName" else name
-    return Request(next_step, "POST", _on_this_server(form.action), FORM, body)
+    return Request(next_step, "POST", _path_and_query(form.action), FORM_HEADERS, body)
 
 
-def _on_this_server(address: str) -> str:
+def _path_and_query(address: str) -> str:
     """Return path and query, so that no page can send the password to another server."""
     parts = urlsplit(address)
     return parts._replace(scheme="", netloc="", path=f"/{parts.path.lstrip('/')}", fragment="").geturl()

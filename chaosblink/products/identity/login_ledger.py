@@ -20,7 +20,7 @@ import psutil
 
 from chaosblink.products.identity.login import LoginFailed, Request
 
-PAUSES_S = (2.0, 20.0)
+PAUSES_AFTER_REFUSAL_S = (2.0, 20.0)
 """Seconds without a login after the first and second refusal of a password in a row. The third is final."""
 
 
@@ -42,26 +42,26 @@ class Ledger:
         self._accounts = Path(account_file)
         self._file = Path(f"{account_file}.logins")
 
-    def opened(self, user: str, ending: Request | None, renews: OpenLogin | None = None) -> OpenLogin:
+    def note_login(self, user: str, ending: Request | None, renews: OpenLogin | None = None) -> OpenLogin:
         """Note a new login, or the new way to end one that was renewed."""
         login = OpenLogin(renews.id if renews else secrets.token_hex(8), ending)
         request = asdict(ending) | {"body": ending.body.decode()} if ending else None
-        _append(self._file, json.dumps({"id": login.id, "user": user, "ending": request, "pid": os.getpid()}))
+        _append_line(self._file, json.dumps({"id": login.id, "user": user, "ending": request, "pid": os.getpid()}))
         return login
 
-    def ended(self, login: OpenLogin) -> None:
+    def note_logout(self, login: OpenLogin) -> None:
         """Note that the provider has ended a login."""
-        _append(self._file, json.dumps({"id": login.id}))
+        _append_line(self._file, json.dumps({"id": login.id}))
 
-    def remaining(self) -> list[OpenLogin]:
+    def open_logins(self) -> list[OpenLogin]:
         """Return the open logins, except those of other clients that still run and will end them."""
         lines = self._lines()
-        running = _other_clients(lines)
+        running = _pids_of_other_live_clients(lines)
         latest = {line["id"]: line for line in lines}
         left = [line for line in latest.values() if "user" in line and line.get("pid") not in running]
-        return [OpenLogin(line["id"], _request(line["ending"])) for line in left]
+        return [OpenLogin(line["id"], _request_from_json(line["ending"])) for line in left]
 
-    def most_beside(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
+    def peak_logins_between(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
         """Return how many logins of a user were open at once, among those that began between `login` and `until`.
 
         A provider with a limit of sessions would have ended `login` if that number reached the limit.
@@ -83,27 +83,27 @@ class Ledger:
 
     def clear(self) -> None:
         """Forget all logins, unless another client still notes its own."""
-        if not _other_clients(self._lines()):
+        if not _pids_of_other_live_clients(self._lines()):
             self._file.unlink(missing_ok=True)
 
-    def admit(self, user: str) -> int:
+    def permit_attempt(self, user: str) -> int:
         """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out."""
         file = self._refusals(user)
         try:
             count = len(set(file.read_text().split()))  # overlapping logins have written the same number
             since_s = time.time() - file.stat().st_mtime
-            if count > len(PAUSES_S) or since_s < PAUSES_S[count - 1]:
+            if count > len(PAUSES_AFTER_REFUSAL_S) or since_s < PAUSES_AFTER_REFUSAL_S[count - 1]:
                 raise LoginFailed("password:refused-before", "no further try, which could lock the user out")
             os.utime(file)  # restarts the pause, so that other logins wait for the answer to this one
         except FileNotFoundError:
             return 0
         return count
 
-    def refused(self, user: str, before: int) -> None:
-        """Note a refusal; `before` is what `admit` returned. Logins that overlap count as one."""
-        _append(self._refusals(user), str(before))
+    def note_refusal(self, user: str, before: int) -> None:
+        """Note a refusal; `before` is what `permit_attempt` returned. Logins that overlap count as one."""
+        _append_line(self._refusals(user), str(before))
 
-    def accepted(self, user: str) -> None:
+    def note_success(self, user: str) -> None:
         """Note that a user's password works."""
         self._refusals(user).unlink(missing_ok=True)
 
@@ -115,15 +115,15 @@ class Ledger:
         return [json.loads(line) for line in lines if line.endswith("\n")]  # another process may still be writing
 
 
-def _other_clients(lines: list[dict[str, Any]]) -> set[int]:
+def _pids_of_other_live_clients(lines: list[dict[str, Any]]) -> set[int]:
     """Return the pids of the other processes that have logged in, and still run."""
     return set(filter(psutil.pid_exists, {line["pid"] for line in lines if "pid" in line} - {os.getpid()}))
 
 
-def _request(stored: dict[str, Any] | None) -> Request | None:
+def _request_from_json(stored: dict[str, Any] | None) -> Request | None:
     return Request(**stored | {"body": stored["body"].encode()}) if stored else None
 
 
-def _append(file: Path, line: str) -> None:
+def _append_line(file: Path, line: str) -> None:
     with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb", buffering=0) as end:
         end.write(f"{line}\n".encode())

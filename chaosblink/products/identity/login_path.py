@@ -1,7 +1,7 @@
 """Our client that logs in again and again during a fault, to measure how long logins fail.
 
-Each attempt is a complete login on a new TLS connection. `login.py` describes the requests, and `drive` sends them with
-aiohttp. The *edges* are the load balancers in front of the provider, which are used in turn.
+Each attempt is a complete login on a new TLS connection. `login.py` describes the requests, and `run_login_steps` sends
+them with aiohttp. The *edges* are the load balancers in front of the provider, which are used in turn.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import Outcome
-from chaosblink.products.identity.login import Login, LoginFailed, Person, Request, Response, Tokens, login
+from chaosblink.products.identity.login import LoginFailed, LoginSteps, Person, Request, Response, Tokens, login
 from chaosblink.products.identity.route import LoginRoute
 
 
@@ -31,7 +31,7 @@ class LoginPath:
         self._route = LoginRoute.of(spec)
         self._context = self._route.trust()
         self._turns = turns(self._route.address)
-        self._people = itertools.cycle(people(self._route))
+        self._people = itertools.cycle(seeded_people(self._route))
 
     async def open(self) -> None:
         """Do nothing: a login needs no preparation."""
@@ -58,7 +58,7 @@ class LoginPath:
         return "fail", f"{step}:{type(error).__name__}"
 
 
-def people(route: LoginRoute) -> list[Person]:
+def seeded_people(route: LoginRoute) -> list[Person]:
     """Return all users of a route; OSError when a secret file cannot be read."""
     password, token = secret(route.password_file), secret(route.login_client_token_file)
     names = (f"user-{number}@{route.user_domain}" for number in range(route.users))
@@ -76,12 +76,12 @@ async def log_in(
     attempt: Attempt,
     earlier: Tokens | None = None,
 ) -> Tokens:
-    """Log a person in through the session API, as `drive` does."""
-    return await drive(route, edges, context, login(person, earlier), attempt)
+    """Log a person in through the session API, as `run_login_steps` does."""
+    return await run_login_steps(route, edges, context, login(person, earlier), attempt)
 
 
-async def drive(
-    route: LoginRoute, edges: Iterator[list[str]], context: ssl.SSLContext, steps: Login, attempt: Attempt
+async def run_login_steps(
+    route: LoginRoute, edges: Iterator[list[str]], context: ssl.SSLContext, steps: LoginSteps, attempt: Attempt
 ) -> Tokens:
     """Drive one login over one new connection; LoginFailed or an aiohttp error, with the step in `attempt`.
 
@@ -91,7 +91,7 @@ async def drive(
         request = next(steps)
         while True:
             attempt.step = request.step
-            answer = await send(client, route, request)
+            answer = await send_request(client, route, request)
             attempt.server = answer.headers.get("x-served-by", "")
             try:
                 request = steps.send(answer)
@@ -106,21 +106,21 @@ def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
             attempt = Attempt("probe", 0, 0, within_s)  # it is not recorded, so its times do not matter
-            return await log_in(route, turns(route.address), route.trust(), people(route)[0], attempt)
+            return await log_in(route, turns(route.address), route.trust(), seeded_people(route)[0], attempt)
 
     return asyncio.run(bounded())
 
 
-async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Request) -> Response:
+async def send_request(client: aiohttp.ClientSession, route: LoginRoute, request: Request) -> Response:
     """Send one request of a login and return what came back; redirects are not followed."""
     address = f"https://{route.host}:{route.port}{request.target}"
     async with client.request(
         request.method, address, headers=request.headers, data=request.body or None, allow_redirects=False
     ) as answer:
-        return await read(answer)
+        return await read_response(answer)
 
 
-async def read(response: aiohttp.ClientResponse) -> Response:
+async def read_response(response: aiohttp.ClientResponse) -> Response:
     """Return a whole response."""
     headers = {name.lower(): value for name, value in response.headers.items()}
     return Response(response.status, headers, await response.read(), tuple(response.headers.getall("set-cookie", ())))

@@ -21,10 +21,10 @@ from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import LoginPath, login_once
 from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 
-FAILURES = (LoginFailed, aiohttp.ClientError, OSError, TimeoutError)
-WITHIN_S = 5.0
+LOGIN_ERRORS = (LoginFailed, aiohttp.ClientError, OSError, TimeoutError)
+LOGIN_TIMEOUT_S = 5.0
 """Seconds for a single login."""
-USUAL_COST = 12
+USUAL_BCRYPT_COST = 12
 USUAL_HASH_MS = 250.0
 """The cost of bcrypt that is assumed if a platform states none, and its time. Each step of the cost doubles that."""
 
@@ -45,45 +45,45 @@ class IdentityLogins(Logins):
         return OpenIdRoute.find(self.spec)
 
     @cached_property
-    def _sessions(self) -> sessions.Checks:
-        return sessions.of(self.spec)
+    def _sessions(self) -> sessions.SessionChecks:
+        return sessions.session_checks_for(self.spec)
 
     @property
     def hash_ms(self) -> float:
         """The time that the provider needs to check one password, estimated from its bcrypt cost."""
         settings = self.spec.services[self.component].settings if self.offered else {}
-        return round(USUAL_HASH_MS * 2.0 ** (int(settings.get(BCRYPT_COST, USUAL_COST)) - USUAL_COST), 1)
+        return round(USUAL_HASH_MS * 2.0 ** (int(settings.get(BCRYPT_COST, USUAL_BCRYPT_COST)) - USUAL_BCRYPT_COST), 1)
 
     def try_one(self) -> str:
         """Log one user in, and return why that failed; empty if it worked."""
         try:
             if self._test_users:
-                asyncio.run(openid.OpenIdPath(self._test_users).try_each(WITHIN_S, most=1))
+                asyncio.run(openid.OpenIdPath(self._test_users).try_each(LOGIN_TIMEOUT_S, most=1))
             else:
-                login_once(LoginRoute.of(self.spec), WITHIN_S)
-        except FAILURES as error:
+                login_once(LoginRoute.of(self.spec), LOGIN_TIMEOUT_S)
+        except LOGIN_ERRORS as error:
             return str(error) or type(error).__name__
         return ""
 
     def try_all(self) -> tuple[list[str], dict[str, str]]:
         """Log each test user in before a run. Return the problems, and what was learned about the way to log in."""
-        return trial.logins(OpenIdRoute.of(self.spec))
+        return trial.try_all_logins(OpenIdRoute.of(self.spec))
 
     def warnings(self, seen: dict[str, str]) -> list[str]:
         """Return warnings about the test users, given what `try_all` has learned."""
-        return trial.too_few_users(OpenIdRoute.of(self.spec), seen)
+        return trial.warn_of_too_few_users(OpenIdRoute.of(self.spec), seen)
 
     def open_sessions(self) -> str:
         """Start the logins that must survive the fault, and return why that failed; empty if it worked."""
         try:
             self._sessions.begin()
-        except FAILURES as error:
+        except LOGIN_ERRORS as error:
             return f"{type(error).__name__}: {error}"
         return ""
 
     def use_sessions(self) -> tuple[list[Operation], str]:
         """Use those logins after the fault. Return the result of each check, and the way in which they logged in."""
-        return self._sessions.look_back(), self._sessions.way
+        return self._sessions.use_after_fault(), self._sessions.via
 
     def end_remaining(self) -> list[str]:
         """End the test users' open logins, and return a line about those that stay open."""

@@ -26,73 +26,73 @@ from chaosblink.components.asking import NO_TLS
 from chaosblink.instances import authority
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import (
-    ABOUT_THE_PASSWORD,
-    FORM,
+    FORM_HEADERS,
+    MENTIONS_PASSWORD,
     Authorization,
     IdentityAway,
-    Login,
-    Opened,
+    LoginSteps,
+    OnSessionOpened,
     Person,
     Request,
     Response,
     Tokens,
     WrongPassword,
-    check,
-    check_available,
-    lasts_s,
+    json_field,
     login,
-    value_of,
+    raise_if_unavailable,
+    raise_unless_ok,
+    stated_lifetime_s,
 )
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
-from chaosblink.products.identity.login_path import LoginPath, read
+from chaosblink.products.identity.login_path import LoginPath, read_response
 from chaosblink.products.identity.route import OpenIdRoute
-from chaosblink.products.identity.server import discovery
+from chaosblink.products.identity.server import discovery_path
 
-CLIENT = {"client_id", "client_secret"}
+_CLIENT_KEYS = {"client_id", "client_secret"}
 """The values of an account that identify the OAuth client."""
-REVOKERS = 8
+PARALLEL_LOGOUTS = 8
 """How many logins are ended at once."""
-REVOKE_WITHIN_S = 3.0
+CLIENT_CLEANUP_TIMEOUT_S = 3.0
 """Seconds for ending a client's last logins, well within the time that it gets to stop."""
-ENDING_WITHIN_S = 5.0
+LOGOUT_TIMEOUT_S = 5.0
 """Seconds for the request that ends one login."""
-END_WITHIN_S = 20.0
+RUN_CLEANUP_TIMEOUT_S = 20.0
 """Seconds for ending the logins that the clients have left."""
-SESSION_S = 3600
+SESSION_LIFETIME_S = 3600
 """The lifetime of a session at ZITADEL, in case nothing ends it: twice the longest storm."""
-PASSWORD_GRANT = "the password grant, without a login page"
-REFUSED_GRANT = re.compile(f"^$|invalid_grant|{ABOUT_THE_PASSWORD.pattern}", re.IGNORECASE)
+VIA_PASSWORD_GRANT = "the password grant, without a login page"
+REFUSED_GRANT = re.compile(f"^$|invalid_grant|{MENTIONS_PASSWORD.pattern}", re.IGNORECASE)
 """The words with which a token endpoint may refuse a password."""
 
 
-def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
+def password_grant(issuer: str, account: dict[str, str], opened: OnSessionOpened = lambda _: None) -> LoginSteps:
     """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
-    configuration = yield Request("discovery", "GET", discovery(issuer))
-    token = urlsplit(value_of("discovery", configuration, "token_endpoint"))
-    userinfo = urlsplit(value_of("discovery", configuration, "userinfo_endpoint"))
+    configuration = yield Request("discovery", "GET", discovery_path(issuer))
+    token = urlsplit(json_field("discovery", configuration, "token_endpoint"))
+    userinfo = urlsplit(json_field("discovery", configuration, "userinfo_endpoint"))
     revoke = urlsplit(json.loads(configuration.body).get("revocation_endpoint") or "")
     # This grant has no session at the provider, so `Tokens.session` keeps the paths for later requests instead.
     places = {"revoke_at": revoke.path, "token_at": token.path, "userinfo_at": userinfo.path}
     user = {key: account[key] for key in account.keys() & {"username", "password"}}
-    granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
+    granted = yield oauth_client_request("token", token.path, account, **user, grant_type="password", scope="openid")
     if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.reason(granted.body)):
         raise WrongPassword(f"token:{granted.status}", message)
-    tokens = with_grant("token", Tokens("", "", session=places, way=PASSWORD_GRANT), granted)
-    opened(revocation(account, tokens))
+    tokens = tokens_after_grant("token", Tokens("", "", session=places, via=VIA_PASSWORD_GRANT), granted)
+    opened(revocation_request(account, tokens))
     answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {tokens.access_token}"})
-    return replace(tokens, subject=value_of("userinfo", answer, "sub"))
+    return replace(tokens, subject=json_field("userinfo", answer, "sub"))
 
 
-def with_grant(step: str, before: Tokens, granted: Response) -> Tokens:
+def tokens_after_grant(step: str, before: Tokens, granted: Response) -> Tokens:
     """Return a login with the tokens of an answer; a refresh token stays unless the provider replaces it."""
-    access = value_of(step, granted, "access_token")
+    access = json_field(step, granted, "access_token")
     new_refresh_token = json.loads(granted.body).get("refresh_token")
     keeps_old_token = before.refresh_token and not new_refresh_token  # the answer does not say how long that lasts
-    lasts = 0 if keeps_old_token else lasts_s(granted)
+    lasts = 0 if keeps_old_token else stated_lifetime_s(granted)
     return replace(before, access_token=access, refresh_token=new_refresh_token or before.refresh_token, lasts_s=lasts)
 
 
-def accounts(values: dict[str, str]) -> list[dict[str, str]]:
+def one_account_per_user(values: dict[str, str]) -> list[dict[str, str]]:
     """Return one account for each line of `username`; `password` has a line for each user, or is the same for all."""
     users = values["username"].splitlines() or [""]
     passwords = values["password"].splitlines()
@@ -101,7 +101,7 @@ def accounts(values: dict[str, str]) -> list[dict[str, str]]:
     return [values | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
 
 
-def shared_out(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
+def divide_accounts(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
     """Split the accounts between our own client and Locust. With four or more, the two get separate users.
 
     The first of several users is kept for the session that is held through the fault, so that no other login can push
@@ -111,61 +111,65 @@ def shared_out(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[
     return (others[:-2], others[-2:]) if len(every) >= 4 else (others, others)
 
 
-def steps(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
+def login_steps_for(issuer: str, account: dict[str, str], opened: OnSessionOpened = lambda _: None) -> LoginSteps:
     """Return the login that fits an account."""
     if "login_client_token" not in account and account.get("login") != "forms":
         return password_grant(issuer, account, opened)
-    return _at_zitadel(account, opened)
+    return _zitadel_login(account, opened)
 
 
-def _at_zitadel(account: dict[str, str], opened: Opened) -> Login:
+def _zitadel_login(account: dict[str, str], opened: OnSessionOpened) -> LoginSteps:
     """Log in as the application's users do. The first login finds out how, and notes that in the account."""
-    client = {key: account.get(key, "") for key in (*CLIENT, "redirect_uri", "login_client_id", "login_client_token")}
-    person = Person(account["username"], account["password"], session_s=SESSION_S, **client)
+    client = {
+        key: account.get(key, "") for key in (*_CLIENT_KEYS, "redirect_uri", "login_client_id", "login_client_token")
+    }
+    person = Person(account["username"], account["password"], session_lifetime_s=SESSION_LIFETIME_S, **client)
     if "login" not in account:
-        account["login"] = "forms" if (yield from _has_forms(person)) else "page"
+        account["login"] = "forms" if (yield from _uses_login_v1(person)) else "page"
     if account["login"] == "forms":
         return (yield from login_forms.login(person, opened))
     page_at = account.get("login_service", "") if account["login"] == "page" else ""
-    return (yield from login(replace(person, page_at=page_at), opened=opened))
+    return (yield from login(replace(person, login_page_address=page_at), opened=opened))
 
 
-def _has_forms(person: Person) -> Generator[Request, Response, bool]:
+def _uses_login_v1(person: Person) -> Generator[Request, Response, bool]:
     answer = yield Authorization(person).request()
-    check("authorize", answer)
+    raise_unless_ok("authorize", answer)
     return login_forms.leads_to_forms(answer)
 
 
-def guarded(ledger: Ledger, user: str, pending: Login) -> Login:
+def with_lockout_guard(ledger: Ledger, user: str, pending: LoginSteps) -> LoginSteps:
     """Return a login that is not sent if the user's password has been refused too often or too recently."""
-    before = ledger.admit(user)
+    before = ledger.permit_attempt(user)
     try:
         tokens = yield from pending
     except WrongPassword:
-        ledger.refused(user, before)
+        ledger.note_refusal(user, before)
         raise
-    ledger.accepted(user)
+    ledger.note_success(user)
     return tokens
 
 
-def as_client(step: str, path: str, account: dict[str, str], **form: str) -> Request:
+def oauth_client_request(step: str, path: str, account: dict[str, str], **form: str) -> Request:
     """Return a request that the account's client sends."""
-    client = {key: account[key] for key in account.keys() & CLIENT}
-    return Request(step, "POST", path, FORM, urlencode(client | form).encode())
+    client = {key: account[key] for key in account.keys() & _CLIENT_KEYS}
+    return Request(step, "POST", path, FORM_HEADERS, urlencode(client | form).encode())
 
 
-def revocation(account: dict[str, str], tokens: Tokens) -> Request | None:
+def revocation_request(account: dict[str, str], tokens: Tokens) -> Request | None:
     """Return the request that ends a login by the password grant; None if the provider offers none."""
     if not (path := tokens.session.get("revoke_at")):
         return None
     hint = "refresh_token" if tokens.refresh_token else "access_token"
-    return as_client("revoke", path, account, token=tokens.refresh_token or tokens.access_token, token_type_hint=hint)
+    return oauth_client_request(
+        "revoke", path, account, token=tokens.refresh_token or tokens.access_token, token_type_hint=hint
+    )
 
 
-def has_ended(answer: Response) -> bool:
+def is_logout_settled(answer: Response) -> bool:
     """Whether the answer to a login's ending leaves nothing to try again: it is done, unknown, or not supported."""
     try:
-        check_available("logout", answer)
+        raise_if_unavailable("logout", answer)
     except IdentityAway:
         return False
     if answer.status == 400:
@@ -176,8 +180,8 @@ def has_ended(answer: Response) -> bool:
 def end_remaining(route: OpenIdRoute) -> list[str]:
     """End the logins that the run's clients have left open; return a line about those that stay."""
     provider = OpenIdPath(route)
-    asyncio.run(provider.end(provider.ledger.remaining(), END_WITHIN_S))
-    if left := [open_login for open_login in provider.ledger.remaining() if open_login.ending]:
+    asyncio.run(provider.end(provider.ledger.open_logins(), RUN_CLEANUP_TIMEOUT_S))
+    if left := [open_login for open_login in provider.ledger.open_logins() if open_login.ending]:
         return [f"{len(left)} sessions of the test users in identity"]
     provider.ledger.clear()
     return []
@@ -191,15 +195,15 @@ class OpenIdPath(LoginPath):
 
     def __init__(self, route: OpenIdRoute) -> None:
         self._provider = route
-        self.accounts = accounts(json.loads(secret(route.account_file)))
+        self.accounts = one_account_per_user(json.loads(secret(route.account_file)))
         self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
-        self._own_accounts = shared_out(self.accounts)[0]
+        self._own_accounts = divide_accounts(self.accounts)[0]
         self._busy = dict.fromkeys(range(len(self._own_accounts)), 0)
         """Each user's logins under way; the user who waited longest is first."""
         self._to_end: deque[OpenLogin] = deque()
         self._ending: asyncio.Task[None] | None = None
         self.ledger = Ledger(route.account_file)
-        self.way = ""
+        self.via = ""
         """What the last login went through."""
 
     async def operate(self, attempt: Attempt) -> None:
@@ -230,7 +234,7 @@ class OpenIdPath(LoginPath):
         still_open = list(self._to_end)
         self._to_end = deque()
         self._ending = None
-        await self.end(still_open, REVOKE_WITHIN_S)
+        await self.end(still_open, CLIENT_CLEANUP_TIMEOUT_S)
 
     async def log_in_and_out(self, account: dict[str, str], attempt: Attempt) -> None:
         """Log one user in, and end that login in the background."""
@@ -246,9 +250,11 @@ class OpenIdPath(LoginPath):
         """Log one user in. `opened` gets the session, even if a later step fails; without it, `close` ends that."""
 
         def note(ending: Request | None) -> None:
-            (self._to_end if opened is None else opened).append(self.ledger.opened(account["username"], ending))
+            (self._to_end if opened is None else opened).append(self.ledger.note_login(account["username"], ending))
 
-        pending = guarded(self.ledger, account["username"], steps(self._provider.issuer, account, note))
+        pending = with_lockout_guard(
+            self.ledger, account["username"], login_steps_for(self._provider.issuer, account, note)
+        )
         request = next(pending)  # raises, before anything is sent, if the ledger forbids another try
         attempt.sent = True
         async with session(self._provider.address, self._tls, limit=2) as client:
@@ -259,7 +265,7 @@ class OpenIdPath(LoginPath):
                     request = pending.send(answer)
                 except StopIteration as done:
                     tokens: Tokens = done.value
-                    self.way = tokens.way
+                    self.via = tokens.via
                     return tokens
 
     async def end(self, logins: list[OpenLogin], within_s: float) -> None:
@@ -274,8 +280,8 @@ class OpenIdPath(LoginPath):
                     await asyncio.sleep(1)
 
         with suppress(TimeoutError):
-            async with asyncio.timeout(within_s), session(self._provider.address, self._tls, REVOKERS) as link:
-                await asyncio.gather(*(work(link) for _ in range(REVOKERS)))
+            async with asyncio.timeout(within_s), session(self._provider.address, self._tls, PARALLEL_LOGOUTS) as link:
+                await asyncio.gather(*(work(link) for _ in range(PARALLEL_LOGOUTS)))
 
     async def _end_in_background(self) -> None:
         """End logins until one fails. The next successful login starts this again, so an outage gets no more load."""
@@ -289,10 +295,10 @@ class OpenIdPath(LoginPath):
     async def _ended(self, link: aiohttp.ClientSession, open_login: OpenLogin) -> bool:
         """Try once to end a login, and return whether it is gone."""
         with suppress(aiohttp.ClientError, OSError):
-            async with asyncio.timeout(ENDING_WITHIN_S):  # `wait_for` can swallow the caller's cancellation
-                done = not open_login.ending or has_ended(await self._send(link, open_login.ending))
+            async with asyncio.timeout(LOGOUT_TIMEOUT_S):  # `wait_for` can swallow the caller's cancellation
+                done = not open_login.ending or is_logout_settled(await self._send(link, open_login.ending))
             if done:
-                self.ledger.ended(open_login)
+                self.ledger.note_logout(open_login)
                 return True
         return False
 
@@ -318,4 +324,4 @@ class OpenIdPath(LoginPath):
             allow_redirects=False,
             server_hostname=issuer.hostname if secured else None,
         ) as response:
-            return await read(response)
+            return await read_response(response)

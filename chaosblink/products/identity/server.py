@@ -20,7 +20,7 @@ HOST = "identity.blinkchamber.test"
 """The name in the nodes' certificates if their service has neither an issuer nor a host."""
 
 
-def discovery(issuer: str) -> str:
+def discovery_path(issuer: str) -> str:
     """Return the path of a provider's configuration."""
     return f"{urlsplit(issuer).path.rstrip('/')}/.well-known/openid-configuration"
 
@@ -46,7 +46,9 @@ class Identity(Server):
             issuer = urlsplit(service.value("issuer"))
             headers = (("host", issuer.netloc), ("x-forwarded-proto", issuer.scheme))
             certified = issuer.hostname if service.ca_file else ""
-            return Http(discovery(issuer.geturl()), host=certified or "", headers=headers)  # without a host, no TLS
+            return Http(
+                discovery_path(issuer.geturl()), host=certified or "", headers=headers
+            )  # without a host, no TLS
         return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod

@@ -3,8 +3,8 @@
 Three users log in before the fault. One then does nothing, one renews the tokens, and one revokes them. After recovery,
 valid tokens must work, and replaced or revoked ones must be refused.
 
-That is `Sessions`, for the users of our own test platform. On the user's platform, `OpenIdSessions` does the same with
-two logins of their test user. The engine calls `begin` before the fault, and `look_back` after it.
+That is `ZitadelSessions`, for the users of our own test platform. On the user's platform, `OpenIdSessions` does the
+same with two logins of their test user. The engine calls `begin` before the fault, and `use_after_fault` after it.
 """
 
 from __future__ import annotations
@@ -24,83 +24,83 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.history import Operation, Outcome
 from chaosblink.products.identity import login_forms, openid
 from chaosblink.products.identity.login import (
-    FORM,
+    FORM_HEADERS,
     IdentityAway,
     LoginFailed,
     Person,
     Request,
     Response,
     Tokens,
-    basic,
-    check,
-    check_available,
-    check_password,
-    userinfo,
-    value_of,
+    basic_auth_header,
+    json_field,
+    password_check_request,
+    raise_if_unavailable,
+    raise_unless_ok,
+    userinfo_request,
 )
-from chaosblink.products.identity.login_path import drive, log_in, people, send
+from chaosblink.products.identity.login_path import log_in, run_login_steps, seeded_people, send_request
 from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 from chaosblink.products.identity.watched_login import WatchedLogin
 
 API_CLIENT = "blinkchamber-api"
-WITHIN_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 """Seconds for one request: as long as an application waits."""
 
 
-def refresh(person: Person, tokens: Tokens) -> Request:
+def refresh_request(person: Person, tokens: Tokens) -> Request:
     """Renew a user's tokens. Must not be repeated, because the second use of a refresh token revokes all tokens."""
     form = {"grant_type": "refresh_token", "refresh_token": tokens.refresh_token, "client_id": person.client_id}
-    return Request("refresh", "POST", "/oauth/v2/token", FORM, urlencode(form).encode())
+    return Request("refresh", "POST", "/oauth/v2/token", FORM_HEADERS, urlencode(form).encode())
 
 
-def revoke(person: Person, tokens: Tokens) -> Request:
+def revoke_request(person: Person, tokens: Tokens) -> Request:
     """Revoke a user's refresh token, and with it all tokens of that login."""
     form = urlencode({"token": tokens.refresh_token, "client_id": person.client_id}).encode()
-    return Request("revocation", "POST", "/oauth/v2/revoke", FORM, form)
+    return Request("revocation", "POST", "/oauth/v2/revoke", FORM_HEADERS, form)
 
 
-def introspect(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret: str = "") -> Request:
+def introspection_request(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret: str = "") -> Request:
     """Ask whose token this is, as an API does; the default for its secret is the login client's token."""
-    headers = FORM | basic(api, api_secret or person.login_client_token)
+    headers = FORM_HEADERS | basic_auth_header(api, api_secret or person.login_client_token)
     form = urlencode({"token": tokens.access_token}).encode()
     return Request("introspection", "POST", "/oauth/v2/introspect", headers, form)
 
 
-def of(spec: Spec) -> Checks:
+def session_checks_for(spec: Spec) -> SessionChecks:
     """Return the checks that fit the platform's identity; without one, they do nothing."""
     if test_users := OpenIdRoute.find(spec):
         return OpenIdSessions(test_users)
     seeded_users = LoginRoute.find(spec)
-    return Sessions(seeded_users) if seeded_users else Checks()
+    return ZitadelSessions(seeded_users) if seeded_users else SessionChecks()
 
 
-class Checks:
+class SessionChecks:
     """Logins from before a fault, and the results of using them afterwards. This base class does nothing."""
 
     def __init__(self) -> None:
         self._tokens: list[Tokens] = []
         self._tried: list[Operation] = []
-        self.way = ""
+        self.via = ""
         """What the logins of this platform go through; empty until one has succeeded."""
 
     def begin(self) -> None:
         """Log in the users; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
         asyncio.run(self._begin())
 
-    def look_back(self) -> list[Operation]:
+    def use_after_fault(self) -> list[Operation]:
         """Use each token and session once; return nothing if the users never logged in."""
         if self._tokens:
-            asyncio.run(self._look_back())
+            asyncio.run(self._use_after_fault())
         return self._tried
 
     async def _begin(self) -> None:
         """Log in, and keep the tokens."""
 
-    async def _look_back(self) -> None:
+    async def _use_after_fault(self) -> None:
         """Try the tokens."""
 
     async def _try(
-        self, whose: str, what: str, act: Callable[[], Awaitable[Any]], within_s: float | None = WITHIN_S
+        self, whose: str, what: str, act: Callable[[], Awaitable[Any]], within_s: float | None = REQUEST_TIMEOUT_S
     ) -> None:
         """Run one check, and record it as an operation: `whose` names the login, and `what` the request."""
         outcome: Outcome = "ok"
@@ -120,7 +120,7 @@ class Checks:
         )
 
 
-class OpenIdSessions(Checks):
+class OpenIdSessions(SessionChecks):
     """Two logins at any OpenID provider: one is kept, and one is revoked if the provider allows that."""
 
     def __init__(self, route: OpenIdRoute) -> None:
@@ -130,28 +130,28 @@ class OpenIdSessions(Checks):
         self._revoked = WatchedLogin(self._provider)
 
     async def _begin(self) -> None:
-        async with asyncio.timeout(2 * WITHIN_S):
+        async with asyncio.timeout(2 * REQUEST_TIMEOUT_S):
             # The kept login comes last, because a provider may allow only one, or revoke all of a user's at once.
             await self._revoked.log_in()
             await self._revoked.revoke()
             await self._kept.log_in()
         self._kept.keep_alive()
         self._tokens = [self._kept.tokens]
-        self.way = self._provider.way
+        self.via = self._provider.via
 
-    async def _look_back(self) -> None:
+    async def _use_after_fault(self) -> None:
         async def is_refused() -> None:
             answer = await self._revoked.refresh()
-            check_available("refresh", answer)
-            _check_refused("refresh", answer)
+            raise_if_unavailable("refresh", answer)
+            _raise_unless_refused("refresh", answer)
 
         await self._try("a session", "userinfo", self._kept.must_work, within_s=None)
         if self._revoked.revoked:
             await self._try("a revoked login", "refresh", is_refused)
-        await self._provider.end(self._kept.opened + self._revoked.opened, openid.REVOKE_WITHIN_S)
+        await self._provider.end(self._kept.opened + self._revoked.opened, openid.CLIENT_CLEANUP_TIMEOUT_S)
 
 
-class Sessions(Checks):
+class ZitadelSessions(SessionChecks):
     """The three logins of one round at ZITADEL."""
 
     def __init__(self, route: LoginRoute) -> None:
@@ -159,7 +159,7 @@ class Sessions(Checks):
         super().__init__()
         self._route = route
         self._context = route.trust()
-        self._people = [replace(person, scope=f"{person.scope} offline_access") for person in people(route)[:3]]
+        self._people = [replace(person, scope=f"{person.scope} offline_access") for person in seeded_people(route)[:3]]
         self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
         self._replaced = Tokens("", "")
         """The second user's tokens from before their renewal."""
@@ -169,63 +169,65 @@ class Sessions(Checks):
         tokens = [await self._log_in(person) for person in self._people]
         _, renewing, leaving = self._people
         self._replaced = tokens[1]
-        tokens[1] = renewed(await self._ask(refresh(renewing, self._replaced)), self._replaced)
-        check("revocation", await self._ask(revoke(leaving, tokens[2])))
+        tokens[1] = _tokens_after_refresh(await self._ask(refresh_request(renewing, self._replaced)), self._replaced)
+        raise_unless_ok("revocation", await self._ask(revoke_request(leaving, tokens[2])))
         if self._route.forms:
             steps = login_forms.login(self._people[0])
-            attempt = Attempt("session", 0, 0, WITHIN_S)
-            tokens.append(await drive(self._route, turns(self._route.address), self._context, steps, attempt))
+            attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
+            tokens.append(await run_login_steps(self._route, turns(self._route.address), self._context, steps, attempt))
         self._tokens = tokens
-        self.way = tokens[0].way
+        self.via = tokens[0].via
 
-    async def _look_back(self) -> None:
+    async def _use_after_fault(self) -> None:
         await self._try_what_is_valid("a session", self._people[0], self._tokens[0])
         await self._try_what_is_valid("a renewed login", self._people[1], self._tokens[1])
         await self._try_what_is_refused("a revoked login", self._people[2], self._tokens[2])
         await self._try_what_is_refused("a replaced token", self._people[1], self._replaced)
         if self._route.forms:
-            await self._try("a login by the forms", "userinfo", lambda: self._must_work(userinfo(self._tokens[3])))
+            await self._try(
+                "a login by the forms", "userinfo", lambda: self._must_work(userinfo_request(self._tokens[3]))
+            )
 
     async def _try_what_is_valid(self, whose: str, person: Person, tokens: Tokens) -> None:
         """Use userinfo, introspection, the session's next check and next login, and finally a renewal."""
 
         async def introspection() -> None:
-            answer = await self._ask(introspect(person, tokens, *self._api))
-            if value_of("introspection", answer, "active") != "True":
+            answer = await self._ask(introspection_request(person, tokens, *self._api))
+            if json_field("introspection", answer, "active") != "True":
                 raise LoginFailed("introspection:inactive")
-            if value_of("introspection", answer, "sub") != tokens.subject:
+            if json_field("introspection", answer, "sub") != tokens.subject:
                 raise LoginFailed("introspection:other-subject")
 
         async def renewal() -> None:
-            renewed(await self._ask(refresh(person, tokens)), tokens)
+            _tokens_after_refresh(await self._ask(refresh_request(person, tokens)), tokens)
 
-        await self._try(whose, "userinfo", lambda: self._must_work(userinfo(tokens)))
+        await self._try(whose, "userinfo", lambda: self._must_work(userinfo_request(tokens)))
         await self._try(whose, "introspection", introspection)
         await self._try(whose, "next login", lambda: self._log_in(person, tokens))
         await self._try(
-            whose, "next check", lambda: self._must_work(check_password(person, tokens.session["sessionId"]))
+            whose, "next check", lambda: self._must_work(password_check_request(person, tokens.session["sessionId"]))
         )
         await self._try(whose, "refresh", renewal)
 
     async def _try_what_is_refused(self, whose: str, person: Person, tokens: Tokens) -> None:
         async def introspection() -> None:
-            answer = await self._ask(introspect(person, tokens, *self._api))
-            if value_of("introspection", answer, "active") != "False":
+            answer = await self._ask(introspection_request(person, tokens, *self._api))
+            if json_field("introspection", answer, "active") != "False":
                 raise LoginFailed("introspection:active")
 
-        await self._try(whose, "userinfo", lambda: self._must_be_refused(userinfo(tokens)))
+        await self._try(whose, "userinfo", lambda: self._must_be_refused(userinfo_request(tokens)))
         await self._try(whose, "introspection", introspection)
-        await self._try(whose, "refresh", lambda: self._must_be_refused(refresh(person, tokens)))
+        await self._try(whose, "refresh", lambda: self._must_be_refused(refresh_request(person, tokens)))
 
     async def _log_in(self, person: Person, earlier: Tokens | None = None) -> Tokens:
-        attempt = Attempt("session", 0, 0, WITHIN_S)
+        attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
         return await log_in(self._route, turns(self._route.address), self._context, person, attempt, earlier)
 
     async def _must_work(self, request: Request) -> None:
-        check(request.step, await self._ask(request))
+        raise_unless_ok(request.step, await self._ask(request))
 
     async def _must_be_refused(self, request: Request) -> None:
-        _check_refused(request.step, await self._ask(request))
+        _raise_unless_refused(request.step, await self._ask(request))
 
     async def _ask(self, request: Request) -> Response:
         """Return the identity's decision; IdentityAway if there is none.
@@ -243,25 +245,25 @@ class Sessions(Checks):
 
     async def _send(self, request: Request) -> Response:
         async with session(turns(self._route.address), self._context, limit=1) as client:
-            answer = await send(client, self._route, request)
-        check_available(request.step, answer)
+            answer = await send_request(client, self._route, request)
+        raise_if_unavailable(request.step, answer)
         return answer
 
 
-def _check_refused(step: str, answer: Response) -> None:
+def _raise_unless_refused(step: str, answer: Response) -> None:
     if answer.status not in (400, 401):
         raise LoginFailed(f"{step}:{'accepted' if answer.status == 200 else answer.status}")
 
 
 def _rejects_token(request: Request, answer: Response) -> bool:
     if request.step == "introspection":
-        return value_of(request.step, answer, "active") == "False"
+        return json_field(request.step, answer, "active") == "False"
     return request.step == "userinfo" and answer.status == 401
 
 
-def renewed(answer: Response, before: Tokens) -> Tokens:
+def _tokens_after_refresh(answer: Response, before: Tokens) -> Tokens:
     """Return the tokens of a renewal; LoginFailed when one is missing, or the refresh token was not replaced."""
-    access, fresh = (value_of("refresh", answer, f"{kind}_token") for kind in ("access", "refresh"))
+    access, fresh = (json_field("refresh", answer, f"{kind}_token") for kind in ("access", "refresh"))
     if fresh == before.refresh_token:
         raise LoginFailed("refresh:not-replaced")
     return replace(before, access_token=access, refresh_token=fresh)

@@ -10,7 +10,7 @@ import re
 
 from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
 from chaosblink.components.signs import ContainerFacts, Guess, Signs
-from chaosblink.products.identity.entry import ISSUER, ZITADEL
+from chaosblink.products.identity.entry import ISSUER_PATTERN, ZITADEL_ACCOUNT_KEYS
 
 TLS_PORT = 8443
 KEYCLOAK = "Keycloak"
@@ -37,7 +37,7 @@ INSTALLERS = (
         (COMPONENT,),
         kind="identity",
         ports=(8080,),
-        extra_account_keys=ZITADEL,
+        extra_account_keys=ZITADEL_ACCOUNT_KEYS,
         login_page_selector=f"{COMPONENT}=login",
     ),
 )
@@ -53,7 +53,7 @@ class IdentitySigns(Signs):
         prefix = f"/{facts.plain_values.get('path', '').strip('/')}".rstrip("/")  # as in /auth, or empty
         path = f"{prefix}/realms/{_realm(facts)}" if facts.installer.name == KEYCLOAK else prefix
         issuer = base.removesuffix(prefix) + path  # the URL may already end in that prefix
-        if not host or not re.fullmatch(ISSUER, issuer):
+        if not host or not re.fullmatch(ISSUER_PATTERN, issuer):
             issuer = f"{'https' if self.uses_tls(facts) else 'http'}://{facts.service}{path}"
         return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
 

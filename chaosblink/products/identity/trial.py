@@ -12,15 +12,15 @@ import aiohttp
 
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.quotes import POLICIES, unanswered
-from chaosblink.products.identity.login import LoginFailed, Request, check
-from chaosblink.products.identity.openid import PASSWORD_GRANT, OpenIdPath
+from chaosblink.products.identity.login import LoginFailed, Request, raise_unless_ok
+from chaosblink.products.identity.openid import VIA_PASSWORD_GRANT, OpenIdPath
 from chaosblink.products.identity.route import OpenIdRoute
-from chaosblink.products.identity.server import discovery
+from chaosblink.products.identity.server import discovery_path
 
 REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
-USERS_AT_ZITADEL = 10
-"""With fewer test users than this, `check` warns that each collects password checks quickly."""
-ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
+MIN_ZITADEL_USERS = 10
+"""With fewer test users than this, `raise_unless_ok` warns that each collects password checks quickly."""
+_GRANT_ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
 REMEDIES = {
     "unable to set instance": "set issuer to a domain of the ZITADEL instance",
     "^discovery:404": "check issuer",
@@ -32,9 +32,9 @@ REMEDIES = {
     "invalid (user )?credentials|password is invalid|invalid.*password": "correct username and password in its Secret",
     "^authorize:.*redirect_uri": "register redirect_uri with the application",
     "^session:401": "correct login_client_token in its Secret",
-    "^session:40[34].*(membership|permission)": ROLE,
+    "^session:40[34].*(membership|permission)": _GRANT_ROLE,
     "user (could )?not (be )?found": "write the user's whole login name in its Secret",
-    "^callback:403": f"{ROLE}, or set login_client_id to that user's id",
+    "^callback:403": f"{_GRANT_ROLE}, or set login_client_id to that user's id",
     "^forms:another-step": "complete that step for this user, or set `login: api`",
     "^authorize:no-forms": "this application uses login v2, which needs login_client_token instead of `login: forms`",
     "^page:": "check login_service, and the logs of its pods",
@@ -42,32 +42,32 @@ REMEDIES = {
 """The remedy for a failed login, by a pattern for `STEP:STATUS message`. The first one that matches counts."""
 
 
-def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
+def try_all_logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
     """Log each test user in once. Return a line for the first that fails, or else the way in which they log in."""
     provider = OpenIdPath(route)
-    problem = asyncio.run(_logins(provider, route))
-    return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.way})
+    problem = asyncio.run(_first_login_problem(provider, route))
+    return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.via})
 
 
-def too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
+def warn_of_too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
     """Return a warning if ZITADEL has few test users: each password check reads all of that user's earlier ones."""
-    if seen.get("through", PASSWORD_GRANT) == PASSWORD_GRANT:
+    if seen.get("through", VIA_PASSWORD_GRANT) == VIA_PASSWORD_GRANT:
         return []
-    if (users := len(OpenIdPath(route).accounts)) >= USERS_AT_ZITADEL:
+    if (users := len(OpenIdPath(route).accounts)) >= MIN_ZITADEL_USERS:
         return []
-    advice = f"list at least {USERS_AT_ZITADEL} test users instead of {users}, and replace them after a day of runs"
+    advice = f"list at least {MIN_ZITADEL_USERS} test users instead of {users}, and replace them after a day of runs"
     return [f"identity: each login makes a user of ZITADEL slower; {advice}"]
 
 
-async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
+async def _first_login_problem(provider: OpenIdPath, route: OpenIdRoute) -> str:
     """Return why the provider cannot be reached, or why a test user cannot log in; empty if all can."""
     attempt = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery")  # only its `step` is used, for the messages
     who = ""  # the beginning of a message; empty until the provider has answered
     try:
         configuration = await asyncio.wait_for(
-            provider.ask(Request("discovery", "GET", discovery(route.issuer))), REACHED_WITHIN_S
+            provider.ask(Request("discovery", "GET", discovery_path(route.issuer))), REACHED_WITHIN_S
         )
-        check("discovery", configuration)
+        raise_unless_ok("discovery", configuration)
         for number, account in enumerate(provider.accounts, start=1):
             who = f"test user {number} cannot log in: "
             await asyncio.wait_for(provider.log_in_and_out(account, attempt), LOGIN_WITHIN_S)

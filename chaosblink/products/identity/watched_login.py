@@ -19,17 +19,24 @@ import aiohttp
 from chaosblink.clients.connections import Attempt
 from chaosblink.judgement.checkers.sessions import OWN_RULE
 from chaosblink.products.identity import openid
-from chaosblink.products.identity.login import IdentityAway, LoginFailed, Response, Tokens, check, userinfo
+from chaosblink.products.identity.login import (
+    IdentityAway,
+    LoginFailed,
+    Response,
+    Tokens,
+    raise_unless_ok,
+    userinfo_request,
+)
 from chaosblink.products.identity.login_ledger import OpenLogin
 
-WITHIN_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 """Seconds for one login or request: as long as an application waits."""
 ROUNDING_S = 1.0
 """Providers count lifetimes in whole seconds."""
-MOST_LOGINS = 200
-LONGEST_WAIT_S = 300.0
+MAX_CONTROL_LOGINS = 200
+MAX_CONTROL_WAIT_S = 300.0
 """The comparison without a fault makes at most so many logins, and waits at most so many seconds."""
-NO_ANSWER = (IdentityAway, aiohttp.ClientError, OSError)
+NO_ANSWER_ERRORS = (IdentityAway, aiohttp.ClientError, OSError)
 
 
 class EndedAnyway(IdentityAway):
@@ -59,20 +66,20 @@ class WatchedLogin:
         """Log in; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
         self._began = self._renewed = time.monotonic()
         pending = self._provider.log_in(self._account, Attempt("session", 0, 0, 0), self.opened)
-        self.tokens = await asyncio.wait_for(pending, WITHIN_S)
+        self.tokens = await asyncio.wait_for(pending, REQUEST_TIMEOUT_S)
 
     async def revoke(self) -> None:
         """Revoke the refresh token, if there is one and the provider allows that."""
         if self.tokens.refresh_token and (request := self.opened[0].ending):
-            check(request.step, await self._provider.ask(request))
-            self._provider.ledger.ended(self.opened.pop())
+            raise_unless_ok(request.step, await self._provider.ask(request))
+            self._provider.ledger.note_logout(self.opened.pop())
             self.revoked = True
 
     async def refresh(self) -> Response:
         """Send the refresh token."""
         form = {"grant_type": "refresh_token", "refresh_token": self.tokens.refresh_token}
-        request = openid.as_client("refresh", self.tokens.session["token_at"], self._account, **form)
-        return await asyncio.wait_for(self._provider.ask(request), WITHIN_S)
+        request = openid.oauth_client_request("refresh", self.tokens.session["token_at"], self._account, **form)
+        return await asyncio.wait_for(self._provider.ask(request), REQUEST_TIMEOUT_S)
 
     def keep_alive(self) -> None:
         """Renew the login in the background, if the provider has said when it expires."""
@@ -102,7 +109,7 @@ class WatchedLogin:
         while time.monotonic() < self._expires < math.inf:
             if self._over.wait(max(1.0, (self._expires - time.monotonic()) / 2)):
                 return
-            with suppress(*NO_ANSWER):
+            with suppress(*NO_ANSWER_ERRORS):
                 asyncio.run(self._use())
 
     async def _use(self) -> None:
@@ -110,9 +117,9 @@ class WatchedLogin:
         try:
             if self.tokens.refresh_token:  # the access token may have expired meanwhile
                 await self._renew()
-            request = userinfo(self.tokens)
+            request = userinfo_request(self.tokens)
             request = replace(request, target=self.tokens.session.get("userinfo_at", request.target))
-            check(request.step, await asyncio.wait_for(self._provider.ask(request), WITHIN_S))
+            raise_unless_ok(request.step, await asyncio.wait_for(self._provider.ask(request), REQUEST_TIMEOUT_S))
         except IdentityAway:
             raise
         except LoginFailed as refusal:
@@ -128,16 +135,16 @@ class WatchedLogin:
         asked = time.monotonic()
         before = self.tokens
         try:
-            self.tokens = openid.with_grant("refresh", before, await self.refresh())
-        except NO_ANSWER as error:
+            self.tokens = openid.tokens_after_grant("refresh", before, await self.refresh())
+        except NO_ANSWER_ERRORS as error:
             surely_not_processed = isinstance(error, aiohttp.ClientConnectorError) or str(error) == "refresh:503"
             if not surely_not_processed:
                 self._maybe_spent = True
             raise
         self._renewed = asked
         self._maybe_spent = False
-        ending = openid.revocation(self._account, self.tokens)
-        self.opened[:] = [self._provider.ledger.opened(self._account["username"], ending, self.opened[0])]
+        ending = openid.revocation_request(self._account, self.tokens)
+        self.opened[:] = [self._provider.ledger.note_login(self._account["username"], ending, self.opened[0])]
 
     def _expired(self) -> str:
         """Return a reason if the refusal came after the lifetime that the provider had stated."""
@@ -152,18 +159,20 @@ class WatchedLogin:
         twin = WatchedLogin(self._provider)
         try:
             await twin.log_in()
-            others = self._provider.ledger.most_beside(self.opened[0], self._account["username"], until=twin.opened[0])
-            if others and await twin._pushed_out(min(MOST_LOGINS, others)):
+            others = self._provider.ledger.peak_logins_between(
+                self.opened[0], self._account["username"], until=twin.opened[0]
+            )
+            if others and await twin._pushed_out(min(MAX_CONTROL_LOGINS, others)):
                 return f"the provider's limit of sessions ends one after {others} more logins, fault or not; add a user"
-            age = min(LONGEST_WAIT_S, self._refused_at - self._began)
+            age = min(MAX_CONTROL_WAIT_S, self._refused_at - self._began)
             if not self.tokens.lasts_s and await twin._ends_within(age):
                 return f"the provider also ends a session within {age:.0f} s without a fault; raise its lifetime"
             if self._maybe_spent and await twin._is_accepted_once():
                 return "a renewal got no answer, and the provider accepts each refresh token only once"
-        except (LoginFailed, *NO_ANSWER):
+        except (LoginFailed, *NO_ANSWER_ERRORS):
             pass  # nothing excuses the loss
         finally:
-            await self._provider.end(twin.opened, openid.REVOKE_WITHIN_S)
+            await self._provider.end(twin.opened, openid.CLIENT_CLEANUP_TIMEOUT_S)
         return ""
 
     async def _pushed_out(self, others: int) -> bool:
@@ -173,7 +182,7 @@ class WatchedLogin:
             for _ in range(others):
                 await crowd.log_in()
         finally:
-            await self._provider.end(crowd.opened, WITHIN_S)
+            await self._provider.end(crowd.opened, REQUEST_TIMEOUT_S)
         return await self._ends_within(0)
 
     async def _ends_within(self, seconds: float) -> bool:

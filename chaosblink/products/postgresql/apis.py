@@ -30,13 +30,13 @@ from chaosblink.products.postgresql import patroni_login
 importlib.import_module("httpcore")  # httpx would load it at the first request, which counts as the server's time
 
 Json = dict[str, Any]
-CONNECT_S = 0.9
+CONNECT_TIMEOUT_S = 0.9
 """Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
-_TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
+_TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_TIMEOUT_S)
 _NO_KEEPALIVE = httpx.Limits(max_keepalive_connections=0)
 """A login gets a new connection, whose certificate is checked first."""
 _PAGES = ("/patroni", "/cluster", "/config")
-_PRINT_PAGES = """import http.client as h, json, ssl, sys
+_PRINT_PAGES_SCRIPT = """import http.client as h, json, ssl, sys
 def get(link, path): link.request('GET', path); return json.load(link.getresponse())
 def pages(link): return {path: get(link, path) for path in sys.argv[2:]}
 try: said = pages(h.HTTPConnection(sys.argv[1], timeout=2))
@@ -78,12 +78,12 @@ class EtcdNeedsLogin(NotChecked):
         """The address with the scheme that has answered."""
 
 
-def addresses(service: Service, key: str) -> list[Address]:
+def configured_addresses(service: Service, key: str) -> list[Address]:
     """Return the addresses that a key of the entry lists."""
     return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
 
 
-def inside(target: Any, server: Instance, *words: str) -> str:
+def run_on_server(target: Any, server: Instance, *words: str) -> str:
     """Run a command in a server's own container or machine, and return its output; empty if that is not possible."""
     if (entries := target.parts) and entries[server.component].place in (CONTAINERS, MACHINES):
         with suppress(PlatformError):
@@ -91,7 +91,7 @@ def inside(target: Any, server: Instance, *words: str) -> str:
     return ""
 
 
-def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
+def fetch_json(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
     """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
     errors: list[httpx.HTTPError] = []
     for scheme in [at.scheme] if at.scheme else _schemes(service, product):
@@ -155,7 +155,9 @@ def _request_json(api: httpx.Client, method: str, path: str, service: Service, p
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(user_key):
         account = service.value(user_key), service.value(password_key)
         with passwords.login(*account, (url.host, url.port or 0), refused):
-            answer = api.request(method, path, auth=account, extensions=patroni_login.guarded(url, service))
+            answer = api.request(
+                method, path, auth=account, extensions=patroni_login.login_guard_extensions(url, service)
+            )
             if answer.status_code == httpx.codes.UNAUTHORIZED:
                 raise refused(f"{url} refuses the login")
     if product == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
@@ -201,7 +203,7 @@ def _is_system_bundle(trusted: str) -> bool:
 
 
 @dataclass(frozen=True)
-class PatroniPages:
+class PatroniReader:
     """A reader for one Patroni's status, its view of the cluster and its configuration. Silence gives no pages."""
 
     at: Address
@@ -217,14 +219,14 @@ class PatroniPages:
         try:
             with suppress(httpx.HTTPError):
                 if direct := self._from_here(target, server):
-                    return ask(service, "patroni", direct, *paths)
+                    return fetch_json(service, "patroni", direct, *paths)
         except NotChecked as error:
             refusal = error
         is_on_server = not self.at.host
         if is_on_server:
             with suppress(ValueError, TypeError):
-                words = "python3", "-c", _PRINT_PAGES, f"localhost:{self.at.port}", *paths
-                return dict(json.loads(inside(target, server, *words)))
+                words = "python3", "-c", _PRINT_PAGES_SCRIPT, f"localhost:{self.at.port}", *paths
+                return dict(json.loads(run_on_server(target, server, *words)))
         if refusal:
             raise refusal
         return {}

@@ -18,13 +18,17 @@ from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, split_hosts
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq, renew_account, translate_login_refusal
+from chaosblink.products.postgresql.libpq import platform_tls_parameters, renew_account, translate_login_refusal
 from chaosblink.products.postgresql.parameters import TIMEOUTS
-from chaosblink.products.postgresql.server import IDENTITY
-from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
-from chaosblink.products.postgresql.writer import TABLE
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL
+from chaosblink.products.postgresql.sweeper import BELOW_WAITING_LIMIT_SQL, own_sweeper
+from chaosblink.products.postgresql.writer import CREATE_OPS_TABLE
 
-INSERT = f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING {IDENTITY}, id"
+INSERT = (
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {BELOW_WAITING_LIMIT_SQL} "
+    f"RETURNING {SERVER_IDENTITY_SQL}, id"
+)
 """Inserts nothing if too many of our writes already wait on the server (`sweeper.py`)."""
 
 
@@ -104,13 +108,13 @@ def _connection_options(spec: Spec) -> dict[str, object]:
     account = {"user": user, "password": password, "client_encoding": "UTF8"}
     # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
     pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}
-    return {**place, **account, **for_libpq(), **route.own(route.address, route.port), **pooled}
+    return {**place, **account, **platform_tls_parameters(), **route.own(route.address, route.port), **pooled}
 
 
 def make_table(spec: Spec) -> None:
     """Create the table for the writes to PostgreSQL if it is missing."""
     with psycopg.connect(**_connection_options(spec)) as connection:  # type: ignore[arg-type]
-        connection.execute(PostgresqlRoute.of(spec).sql(TABLE).encode())
+        connection.execute(PostgresqlRoute.of(spec).sql(CREATE_OPS_TABLE).encode())
 
 
 CLIENTS = {"psycopg_pool": psycopg_pool_client, "SQLAlchemy": sqlalchemy_client}

@@ -30,7 +30,7 @@ Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 Options = dict[str, Any]
 _NO_TIMEOUT = {"connect_timeout": 86_400}
 """Turns off libpq's own timeout, because the budget must keep counting a login that its client has given up."""
-_LOOK_EVERY_S = 0.02
+_POLL_INTERVAL_S = 0.02
 """Seconds between two looks at the abandoned connections, while a client waits for room."""
 _SLOW_LOGIN_S = 0.5
 """Seconds after which a pending login makes us test whether the server is alive."""
@@ -112,7 +112,7 @@ class Budget:
         self._queue.append(turn := object())
         try:
             while not (self._queue[-1] is turn and self._has_room()):
-                await asyncio.sleep(_LOOK_EVERY_S)
+                await asyncio.sleep(_POLL_INTERVAL_S)
         finally:
             self._queue.remove(turn)
 

@@ -22,7 +22,7 @@ _UNSET = "(not set)"
 """Keeps libpq from guessing a user and a database."""
 
 
-def resolved(written: Mapping[str, str]) -> dict[str, str]:
+def resolve_parameters(written: Mapping[str, str]) -> dict[str, str]:
     """Return libpq's parameters that differ from its defaults; ValueError if libpq refuses them.
 
     `written` has the URL's parameters. They override the service file, which overrides the variables. PQconndefaults
@@ -30,7 +30,7 @@ def resolved(written: Mapping[str, str]) -> dict[str, str]:
     """
     variables = {"PGUSER": _UNSET, "PGDATABASE": _UNSET}
     variables |= {name: value for name, value in CALLERS.items() if name.startswith("PG") and value}
-    with libpq.own_settings():
+    with libpq.pg_variables_hidden():
         os.environ.update(variables)
         try:
             link = pq.PGconn.connect_start(os.fsencode(make_conninfo("", **written, **{_INVALID_PARAMETER: "never"})))

@@ -20,39 +20,40 @@ from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.instances import Instance, one_line
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql import libpq
-from chaosblink.products.postgresql.libpq import REFUSALS, PostgresqlRoute
+from chaosblink.products.postgresql.libpq import QUERY_REFUSALS
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
-from chaosblink.products.postgresql.writer import ACCOUNTS, OPEN_ACCOUNTS, TABLE
+from chaosblink.products.postgresql.writer import CREATE_ACCOUNTS_TABLE, CREATE_OPS_TABLE, OPEN_ACCOUNTS
 
-Link = psycopg.Connection[Any]
+Connection = psycopg.Connection[Any]
 
-THROUGH_SERVICE = 16
+SESSIONS_THROUGH_SERVICE = 16
 """How many sessions our clients hold at once through the address that applications use."""
-SESSIONS = THROUGH_SERVICE + 8
+SESSIONS_IN_ALL = SESSIONS_THROUGH_SERVICE + 8
 """Those, and the sessions that go directly to the server."""
 ANSWER_WITHIN_S = 5.0
 SHORTEST_TIMEOUT_MS = 1000
 """A shorter timeout may end a write, or a session between two writes, without any fault."""
-ELSEWHERE = "set dbname to a database of its own on these servers"
+USE_OWN_DATABASE = "set dbname to a database of its own on these servers"
 """The usual remedy."""
 
 WAL_POSITIONS = "SELECT pg_current_wal_flush_lsn()::text, pg_current_wal_lsn(), pg_last_wal_replay_lsn()"
-OF_FOLLOWERS = {
+STANDBY_QUERIES = {
     "whether standbys are attached": "SELECT pg_stat_get_wal_receiver()",
     "how far standbys lag, so they count as redundant once they answer": WAL_POSITIONS,
 }
 """The queries about standbys that a run needs, each by what stays unknown if the account may not ask it."""
-SWEEPING = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = 0"
+CANCEL_NOTHING = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = 0"
 """Tests the right to cancel abandoned writes (`sweeper.py`), and cancels nothing."""
-PUBLICATIONS = (
+PUBLICATIONS_OF_OUR_TABLES = (
     "SELECT DISTINCT pubname FROM pg_publication_tables WHERE schemaname = current_schema() AND tablename ^@ %s"
 )
-WHOLE_DATABASE = "SELECT pubname FROM pg_publication WHERE puballtables"
-WHOLE_SCHEMA = """
+PUBLICATIONS_OF_ALL_TABLES = "SELECT pubname FROM pg_publication WHERE puballtables"
+PUBLICATIONS_OF_SCHEMA = """
 SELECT pubname FROM pg_publication_namespace JOIN pg_publication ON pg_publication.oid = pnpubid
 JOIN pg_namespace ON pg_namespace.oid = pnnspid WHERE nspname = current_schema()
 """
-SLOTS = """
+SLOTS_FOR_ALL_TABLES = """
 SELECT slot_name, plugin FROM pg_replication_slots
 WHERE database = current_database() AND plugin NOT IN ('pgoutput', 'pglogical_output', 'pglogical', 'spock_output')
 """
@@ -65,12 +66,12 @@ CHANGED_TABLES = """
 SELECT relid::regclass::text FROM pg_stat_xact_user_tables
 WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 AND NOT relname ^@ %s ORDER BY 1
 """
-TIMEOUTS = """
+TIMEOUTS_BELOW = """
 SELECT name, current_setting(name) FROM pg_settings WHERE CASE WHEN name IN (
   'statement_timeout', 'idle_session_timeout', 'transaction_timeout'
 ) THEN setting::int BETWEEN 1 AND %s - 1 END
 """
-PASSWORD = """
+PASSWORD_EXPIRY_WITHIN = """
 SELECT rolvaliduntil::text FROM pg_roles
 WHERE rolname = session_user AND rolvaliduntil < now() + make_interval(secs => %s)
 """
@@ -107,12 +108,12 @@ def concerns(
         link.execute("SET statement_timeout = 0")  # only now, because the check above reads the account's own value
         found += _if_allowed("publications", _check_publications(link, route))
         found += _check_transaction_defaults(link)
-        found += _if_allowed("the password's expiry", _password(link, route, demand))
+        found += _if_allowed("the password's expiry", _check_password_expiry(link, route, demand))
         found += _if_allowed("free connections", _check_free_sessions(link, budget))
-        found += _if_allowed("abandoned writes, which cannot be cancelled", _try_query(link, SWEEPING))
+        found += _if_allowed("abandoned writes, which cannot be cancelled", _try_query(link, CANCEL_NOTHING))
         found += _if_allowed("event triggers", _try_query(link, EVENT_TRIGGERS))
         if len(servers) > 1:
-            for what, query in OF_FOLLOWERS.items():
+            for what, query in STANDBY_QUERIES.items():
                 found += _if_allowed(what, _try_query(link, query))
         if not any(isinstance(concern, Obstacle) for concern in found):
             found += _try_scratch_tables(link, route)
@@ -124,80 +125,80 @@ def _if_allowed(what: str, check: Iterable[Concern]) -> list[Concern]:
     """Run a lazy check and return its concerns, or a warning about `what` if the server refuses its query."""
     try:
         return list(check)
-    except REFUSALS as error:
+    except QUERY_REFUSALS as error:
         return [Concern(f"not checked: {what} ({one_line(error)})")]
 
 
-def _try_query(link: Link, query: str) -> Iterator[Concern]:
+def _try_query(link: Connection, query: str) -> Iterator[Concern]:
     """Run a query only to see whether it is refused. It is a generator, so that it runs within `_if_allowed`."""
     link.execute(query.encode())
     yield from ()
 
 
-def _names_if_allowed(link: Link, query: str, *values: object) -> str:
-    """Return the same as `_names`, or nothing if the server refuses; a surrounding transaction goes on."""
+def _joined_names_if_allowed(link: Connection, query: str, *values: object) -> str:
+    """Return the same as `_joined_names`, or nothing if the server refuses; a surrounding transaction goes on."""
     try:
         with link.transaction():
-            return _names(link, query, *values)
-    except REFUSALS:
+            return _joined_names(link, query, *values)
+    except QUERY_REFUSALS:
         return ""
 
 
-def _names(link: Link, query: str, *values: object) -> str:
+def _joined_names(link: Connection, query: str, *values: object) -> str:
     """Return the first column of a query's rows, joined by commas."""
     return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
 
 
-def _use_scratch_schema(link: Link, route: PostgresqlRoute) -> None:
+def _use_scratch_schema(link: Connection, route: PostgresqlRoute) -> None:
     """Make the tables' schema the current one until this transaction ends."""
     if route.schema:
         link.execute("SELECT set_config('search_path', quote_ident(%s), true)", [route.schema])
 
 
-def _check_publications(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
+def _check_publications(link: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
     harm = "would publish the scratch tables, and a subscriber that lacks them stops"
-    if names := _names(link, WHOLE_DATABASE):
-        yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {ELSEWHERE}")
+    if names := _joined_names(link, PUBLICATIONS_OF_ALL_TABLES):
+        yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {USE_OWN_DATABASE}")
     with link.transaction() if route.schema else nullcontext():
         _use_scratch_schema(link, route)
         has_schema_publications = link.info.server_version >= 150000
-        names = _names(link, WHOLE_SCHEMA) if has_schema_publications else ""
-        schema = names and _names(link, "SELECT current_schema()")
+        names = _joined_names(link, PUBLICATIONS_OF_SCHEMA) if has_schema_publications else ""
+        schema = names and _joined_names(link, "SELECT current_schema()")
     if names:
         remedy = "name another `schema`" if route.schema else "put another schema first in the account's search_path"
         yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
 
 
-def _check_slots(link: Link) -> Iterator[Concern]:
-    for slot, plugin in link.execute(SLOTS):
+def _check_slots(link: Connection) -> Iterator[Concern]:
+    for slot, plugin in link.execute(SLOTS_FOR_ALL_TABLES):
         decodes = f"the logical replication slot {slot} decodes every table with {plugin}"
-        yield Obstacle(f"{decodes}, so its consumer would get the scratch rows; {ELSEWHERE}")
+        yield Obstacle(f"{decodes}, so its consumer would get the scratch rows; {USE_OWN_DATABASE}")
 
 
-def _check_transaction_defaults(link: Link) -> Iterator[Concern]:
+def _check_transaction_defaults(link: Connection) -> Iterator[Concern]:
     for name, needed, effect in (
         ("default_transaction_read_only", "off", "every write would fail"),
         ("default_transaction_isolation", "read committed", "concurrent writes would fail without a fault"),
     ):
-        if (value := _names(link, f"SHOW {name}")) != needed:
+        if (value := _joined_names(link, f"SHOW {name}")) != needed:
             yield Obstacle(
                 f"{name} is {value}, so {effect}; use a separate account with ALTER ROLE ... SET {name} = '{needed}'"
             )
 
 
-def _check_timeouts(link: Link) -> Iterator[Concern]:
-    for name, value in link.execute(TIMEOUTS, [SHORTEST_TIMEOUT_MS]):
+def _check_timeouts(link: Connection) -> Iterator[Concern]:
+    for name, value in link.execute(TIMEOUTS_BELOW, [SHORTEST_TIMEOUT_MS]):
         remedy = f"use a separate account with ALTER ROLE ... SET {name} = '2s' or more"
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
 
 
-def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Concern]:
+def _check_password_expiry(link: Connection, route: PostgresqlRoute, demand: Demand) -> Iterator[Concern]:
     """Yield a concern if the password expires during the run.
 
     An account that Vault leases may expire, provided that its file then names the next one, and that a lasting role
     owns our tables.
     """
-    if not link.pgconn.used_password or not (end := _names(link, PASSWORD, demand.run_s)):
+    if not link.pgconn.used_password or not (end := _joined_names(link, PASSWORD_EXPIRY_WITHIN, demand.run_s)):
         return
     expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
     can_be_rotated = bool(rotation.current_user(route.password_file))
@@ -210,37 +211,39 @@ def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Co
         yield Concern(f"{expires}; its file must name the next account by then")
 
 
-def _check_free_sessions(link: Link, budget: int) -> Iterator[Concern]:
+def _check_free_sessions(link: Connection, budget: int) -> Iterator[Concern]:
     [(name, limit, free)] = link.execute(FREE_SESSIONS)
     summary = f"{name} is {limit}, which leaves {max(free, 0)} connections"
-    if free < SESSIONS:
+    if free < SESSIONS_IN_ALL:
         fix = "raise it, which needs a restart, of the standbys first" if name == "max_connections" else "raise it"
-        yield Obstacle(f"{summary}; the clients need {SESSIONS} and would lock your applications out, so {fix}")
+        yield Obstacle(f"{summary}; the clients need {SESSIONS_IN_ALL} and would lock your applications out, so {fix}")
     elif free < budget:
         yield Concern(f"{summary}; our clients may hold {budget} during an outage, so lower connection_budget")
 
 
-def _try_scratch_tables(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
+def _try_scratch_tables(link: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
     """Create, fill and drop the tables in a transaction that is rolled back, and see what reacts."""
-    triggers = _names_if_allowed(link, EVENT_TRIGGERS)
+    triggers = _joined_names_if_allowed(link, EVENT_TRIGGERS)
     try:
         with link.transaction(force_rollback=True):
             link.execute("SET LOCAL lock_timeout = '5s'")
-            for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
+            for statement in (CREATE_OPS_TABLE, CREATE_ACCOUNTS_TABLE, OPEN_ACCOUNTS):
                 link.execute(route.sql(statement).encode(), {"run": "check"})
             _use_scratch_schema(link, route)
-            published = _names_if_allowed(link, PUBLICATIONS, route.tables)
+            published = _joined_names_if_allowed(link, PUBLICATIONS_OF_OUR_TABLES, route.tables)
             link.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
-            changed = _names_if_allowed(link, CHANGED_TABLES, route.tables)
+            changed = _joined_names_if_allowed(link, CHANGED_TABLES, route.tables)
     except psycopg.Error as error:
         yield Obstacle(
             f"the scratch tables cannot be created and dropped: {one_line(error)}{_remedy_suffix(error, triggers)}"
         )
         return
     if published:
-        yield Obstacle(f"the event trigger {triggers} adds new tables to the publication {published}; {ELSEWHERE}")
+        yield Obstacle(
+            f"the event trigger {triggers} adds new tables to the publication {published}; {USE_OWN_DATABASE}"
+        )
     elif changed and triggers:
-        yield Obstacle(f"the event trigger {triggers} would record the scratch tables in {changed}; {ELSEWHERE}")
+        yield Obstacle(f"the event trigger {triggers} would record the scratch tables in {changed}; {USE_OWN_DATABASE}")
     elif triggers:
         yield Concern(f"the event trigger {triggers} runs whenever the scratch tables are created or dropped")
 
@@ -248,7 +251,7 @@ def _try_scratch_tables(link: Link, route: PostgresqlRoute) -> Iterator[Concern]
 def _remedy_suffix(error: psycopg.Error, triggers: str) -> str:
     """Return the end of a message with the remedy for a failed rehearsal; empty if none is known."""
     if triggers and error.diag.context:
-        return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
+        return f"; the event trigger {triggers} runs for these statements, so {USE_OWN_DATABASE}"
     no_schema = isinstance(error, psycopg.errors.InvalidSchemaName)
     if no_schema or "permission denied for schema" in str(error):
         return "; grant the account CREATE on `schema` or the first of its search_path, or give it its own schema"
@@ -258,7 +261,7 @@ def _remedy_suffix(error: psycopg.Error, triggers: str) -> str:
 def _try_service_sessions(route: PostgresqlRoute) -> Iterator[Concern]:
     """Hold as many sessions through the Service as the clients do, and begin a transaction in each."""
     with ThreadPoolExecutor(1) as pool, ExitStack() as sessions:
-        for opened in range(THROUGH_SERVICE):
+        for opened in range(SESSIONS_THROUGH_SERVICE):
             try:
                 link = route.connect()
                 sessions.callback(link.close)
@@ -267,18 +270,18 @@ def _try_service_sessions(route: PostgresqlRoute) -> Iterator[Concern]:
                 link.execute("ROLLBACK")
             except (psycopg.Error, TimeoutError) as error:
                 if isinstance(error, TimeoutError):
-                    libpq.cut(link)
+                    libpq.cut_connection(link)
                     answer.exception()  # waits until the thread has let go of the connection
                 elif not opened and "statement pooling" not in str(error):
                     raise  # even the first session fails, so the cause is not a limit
-                yield Obstacle(_refused_session(opened, error))
+                yield Obstacle(_explain_refused_session(opened, error))
                 return
 
 
-def _refused_session(opened: int, error: Exception) -> str:
+def _explain_refused_session(opened: int, error: Exception) -> str:
     reply = f"no answer within {ANSWER_WITHIN_S:g} s" if isinstance(error, TimeoutError) else one_line(error)
     if "statement pooling" in reply:
         return f"the service answers: {reply}; the stock clients need a pool_mode of transaction or session"
-    need = f"the clients need {THROUGH_SERVICE} and would lock your applications out"
+    need = f"the clients need {SESSIONS_THROUGH_SERVICE} and would lock your applications out"
     fix = "raise the pooler's limit or pool size within max_connections (PgBouncer needs a reload, PgPool a restart)"
     return f"the service takes only {opened} more connections ({reply}); {need}, so {fix}"

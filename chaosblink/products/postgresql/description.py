@@ -39,10 +39,10 @@ from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_WAITS_S,
 )
 from chaosblink.products.postgresql.parameters import (
+    CERTIFICATE_NAMES_VARIABLE,
     CLIENT_CERTIFICATE,
     CRL,
     LIBPQ_SETTINGS,
-    NAMES_VARIABLE,
     SECONDS,
     SECURITY_PARAMETERS,
     TLS_MODES,
@@ -58,10 +58,10 @@ else:  # a `Library` is imported at first use, so that psycopg does not slow dow
     _callers_settings = Library("chaosblink.products.postgresql.callers_settings")
     survey = Library("chaosblink.products.postgresql.survey")
 
-TABLES = "chaosblink_scratch_"
-ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
+TABLE_PREFIX = "chaosblink_scratch_"
+ADMINISTRATOR_KEYS = ("admin_username", "admin_password", "admin_dbname")
 """An optional account that may read the state of replication, such as a member of `pg_monitor`."""
-_FOR_APIS = (
+_API_ACCOUNT_KEYS = (
     *("patroni_username", "patroni_password", "patroni_ca.crt", "patroni_cert", "patroni_key"),
     *("etcd_username", "etcd_password", "etcd_ca.crt", "etcd_cert", "etcd_key"),
 )
@@ -106,7 +106,7 @@ class PostgresqlEntry(Entry):
     counts_connections = True
     needs_account = True
     account = ("username", "password", "dbname")
-    optional_account = (CA, CRL, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
+    optional_account = (CA, CRL, *ADMINISTRATOR_KEYS, *CLIENT_CERTIFICATE, *_API_ACCOUNT_KEYS)
     schemes: ClassVar = {"postgresql": 5432, "postgres": 5432}
     endpoint_may_be_a_list = True
 
@@ -129,11 +129,11 @@ class PostgresqlEntry(Entry):
             if re.fullmatch(SECONDS.pattern, options.get(name, "")):
                 values[closest] = str(int(options[name]) * factor)
         own = as_libpq_parameters(options)
-        with_environment = _with_callers(own)
+        with_environment = _with_users_environment(own)
         implied_port = None if url.has_port else with_environment.get("port")
         if implied_port and {implied_port} != {str(port) for _, port in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
-        values |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(with_environment)
+        values |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _password_protections(with_environment)
         return {name: value for name, value in values.items() if value}
 
     @classmethod
@@ -143,7 +143,7 @@ class PostgresqlEntry(Entry):
         states_tls = bool(written.keys() & {TLS, "sslmode"})
         if not uses_pgpassword or states_tls:
             return {}
-        return _protections(_with_callers({}))
+        return _password_protections(_with_users_environment({}))
 
     @classmethod
     def checks_names(cls, service: Service) -> bool:
@@ -152,7 +152,7 @@ class PostgresqlEntry(Entry):
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:
         """Pass on the names that the servers' certificates may have."""
-        return {NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
+        return {CERTIFICATE_NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
@@ -162,15 +162,15 @@ class PostgresqlEntry(Entry):
         mode_of_tls_key = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, ""))
         mode = mode_of_tls_key or values.get("sslmode", default_mode)
         settings, secrets = super().for_clients(with_system_ca(values, mode.startswith("verify")), host)
-        return settings | {"tables": TABLES, "sslmode": mode}, secrets
+        return settings | {"tables": TABLE_PREFIX, "sslmode": mode}, secrets
 
 
-def _with_callers(own: Values) -> Values:
+def _with_users_environment(own: Values) -> Values:
     """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
     has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS)
     if "service" not in own and not has_variables:
         return own
-    protections = _callers_settings.resolved(
+    protections = _callers_settings.resolve_parameters(
         {name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own}
     )
     demands_tls = protections.get("sslmode") in TLS_MODES
@@ -178,7 +178,7 @@ def _with_callers(own: Values) -> Values:
     return {name: value for name, value in protections.items() if name not in unused} | own
 
 
-def _protections(parameters: Values) -> Values:
+def _password_protections(parameters: Values) -> Values:
     """Return the settings and files that protect a password; ValueError if our clients cannot follow one."""
     for name, demanding_values in UNSUPPORTED.items():
         if re.fullmatch(demanding_values, parameters.get(name, "")):
@@ -212,7 +212,7 @@ class PoolerEntry(Entry):
     account_of = "postgresql"
 
 
-CRUNCHY = "postgres-operator.crunchydata.com/"
+CRUNCHY_LABEL_PREFIX = "postgres-operator.crunchydata.com/"
 # The positional arguments: the name, the selector of its pods, the labels that name a cluster, and further labels.
 INSTALLERS = (
     Installer(
@@ -250,9 +250,9 @@ INSTALLERS = (
     ),
     Installer(
         "Crunchy's operator",
-        f"{CRUNCHY}cluster,{CRUNCHY}instance",
-        (f"{CRUNCHY}cluster",),
-        (f"{CRUNCHY}data",),
+        f"{CRUNCHY_LABEL_PREFIX}cluster,{CRUNCHY_LABEL_PREFIX}instance",
+        (f"{CRUNCHY_LABEL_PREFIX}cluster",),
+        (f"{CRUNCHY_LABEL_PREFIX}data",),
         secret_patterns=("{name}-pguser-{name}", "{name}-pguser-*"),
         failover_wait_s=PATRONI_WAITS_S,
     ),
@@ -265,10 +265,10 @@ class PostgresqlSigns(Signs):
     """Recognizes PostgreSQL, asks its servers, and proposes the user and the database."""
 
     def ask(self, door: Door) -> Told | None:
-        return survey.ask(door)
+        return survey.ask_port(door)
 
     def members(self, servers: RunningServers) -> Members:
-        return survey.members(servers)
+        return survey.compare_members(servers)
 
     def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Propose the user and the database for a container that shows its password but not these."""

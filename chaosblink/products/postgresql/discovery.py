@@ -44,12 +44,12 @@ from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_PORT,
 )
 from chaosblink.products.postgresql.readings import read_only_transaction
-from chaosblink.products.postgresql.server import IDENTITY, Postgresql
+from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL, Postgresql
 from chaosblink.products.postgresql.survey import STANDBYS_QUERY
 from chaosblink.system.environment import CALLERS
 
-_PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
-SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _PORT), "http": 80, "https": 443}
+_DEFAULT_PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
+SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _DEFAULT_PORT), "http": 80, "https": 443}
 _PATRONI_PROGRAM = r"patroni(\.py)?"
 _PATRONI_FILES = {
     "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
@@ -58,7 +58,7 @@ _PATRONI_FILES = {
 }
 _ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
 _ABOUT_ITSELF = f"""
-SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
+SELECT {SERVER_IDENTITY_SQL}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
     host(inet_client_addr()), inet_client_port(), current_setting('port')::int, quote_ident(current_user),
     EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
     (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
@@ -67,10 +67,10 @@ SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(in
 _STREAMING_STANDBYS = STANDBYS_QUERY.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
 """The names and addresses of the standbys that stream from a server."""
 _UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
-_NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
+_REPMGR_NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
 
 
-class _Refused(PlatformError):
+class _LoginRefused(PlatformError):
     """Patroni's API has refused its login, which is then not tried elsewhere."""
 
 
@@ -138,19 +138,19 @@ def _cluster_from_patroni_url(url: Url) -> Cluster:
         raise PlatformError(
             "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
         )
-    return login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd(keys))
+    return login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd_keys(keys))
 
 
 def _cluster_from_connection_url(url: Url) -> Cluster:
     login = LibpqLogin(url)
     report = _ask_first_server(login, url)
-    if from_patroni := _of_its_patroni(login, report):
+    if from_patroni := _members_from_patroni(login, report):
         found, keys = from_patroni
     else:
         found = _members_from_repmgr(login, report) or _members_from_replication(login, report, url)
         keys = {}
     if report.has_patroni:
-        keys = _with_etcd(keys)
+        keys = _with_etcd_keys(keys)
     is_list_or_proxy = len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found)
     if is_list_or_proxy:  # then it is the address that applications use
         keys["service"] = [authority(*each) for each in url.hosts]
@@ -173,7 +173,7 @@ def _system_identifier(link: psycopg.Connection[Any]) -> str:
     try:
         if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
             return str(link.execute("SELECT system_identifier FROM pg_control_system()").fetchall()[0][0])
-    except libpq.REFUSALS:
+    except libpq.QUERY_REFUSALS:
         link.execute("ROLLBACK TO reading")
     return ""
 
@@ -216,7 +216,7 @@ def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
         client_end = (report.client or "", report.client_port or 0)
         is_here = own_machine.has_connection(server_end, client_end) or runs_here("postgres|postmaster", at)
         report = replace(report, is_here=is_here)
-        with suppress(*libpq.REFUSALS):
+        with suppress(*libpq.QUERY_REFUSALS):
             report.standbys.extend(
                 report.reached(host, report.port, name) for name, host in link.execute(_STREAMING_STANDBYS).fetchall()
             )
@@ -239,7 +239,7 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
             page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
             account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
             if page.status_code == 401:
-                raise _Refused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
+                raise _LoginRefused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
         if page.status_code == 401:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         listed = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
@@ -262,7 +262,7 @@ def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[di
     return False
 
 
-def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
+def _with_etcd_keys(keys: dict[str, Any]) -> dict[str, Any]:
     """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
     account = {
         key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if first_set_variable(name)
@@ -280,7 +280,7 @@ def _patroni_member(values: dict[str, Any]) -> Member:
     return Member(values["name"], host, int(values.get("port", Postgresql.port)))
 
 
-def _of_its_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
+def _members_from_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
     """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
 
     Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
@@ -298,7 +298,7 @@ def _of_its_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Memb
             except ConnectionError as error:
                 if re.search("timed out|refused", str(error)):
                     return None  # nothing listens there; after any other error, the next attempt may work
-            except _Refused:
+            except _LoginRefused:
                 raise
             except PlatformError:
                 return None
@@ -314,7 +314,7 @@ def _members_from_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Membe
         return []
     asked = report.asked
     with suppress(psycopg.Error, KeyError), login.reading(asked.host, asked.port, report.repmgr_database) as link:
-        nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
+        nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_REPMGR_NODES)}
         found = [
             report.reached(str(conninfo["host"]), int(conninfo.get("port") or Postgresql.port), name)
             for name, conninfo in nodes.items()

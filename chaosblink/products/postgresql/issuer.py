@@ -19,17 +19,17 @@ from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.tls import matching_name
 from chaosblink.system.state import write_private
 
-MANY = 10
+MANY_CERTIFICATES = 10
 """Certificates in a file from which reading it costs more than a handshake."""
 SSL_REQUEST = struct.pack("!II", 8, 80877103)
 """The message with which a PostgreSQL client asks for TLS: its length and its code."""
 
 
 @cache
-def narrowed(ca_file: str, host: str, port: int) -> str:
+def file_with_needed_ca(ca_file: str, host: str, port: int) -> str:
     """Return a file with only the CA that this server needs; the given file if it is small, or the server is silent."""
     try:
-        if not ca_file or Path(ca_file).read_bytes().count(b"BEGIN CERTIFICATE") < MANY:
+        if not ca_file or Path(ca_file).read_bytes().count(b"BEGIN CERTIFICATE") < MANY_CERTIFICATES:
             return ca_file
         with _handshake(ca_file, host, port) as secured:
             root = secured._sslobj.get_verified_chain()[-1]  # type: ignore[attr-defined]  # public since 3.13

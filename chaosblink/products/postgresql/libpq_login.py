@@ -32,7 +32,7 @@ from chaosblink.products.postgresql.parameters import (
     SECURITY_PARAMETERS,
     as_libpq_parameters,
 )
-from chaosblink.products.postgresql.readings import BEGIN
+from chaosblink.products.postgresql.readings import BEGIN_READ_ONLY
 from chaosblink.system.environment import CALLERS
 
 
@@ -44,7 +44,7 @@ class LibpqLogin:
         try:
             in_url = as_libpq_parameters(url.options)
             deciding = ("service", "passfile", *SECURITY_PARAMETERS)
-            resolved = callers_settings.resolved({key: in_url[key] for key in deciding if key in in_url})
+            resolved = callers_settings.resolve_parameters({key: in_url[key] for key in deciding if key in in_url})
             user = url.username or resolved.get("user") or user or getpass.getuser()
             options = {key: resolved[key] for key in SECURITY_PARAMETERS if key in resolved} | in_url
             database = url.path or resolved.get("dbname", "")
@@ -73,14 +73,16 @@ class LibpqLogin:
     def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
         """Yield a read-only transaction, and keep a password that has come from the password file."""
         values = self._values
-        options = libpq.parameters(host, port, values["username"], database or values["dbname"], self.password)
-        options |= libpq.secured(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
+        options = libpq.connection_parameters(
+            host, port, values["username"], database or values["dbname"], self.password
+        )
+        options |= libpq.tls_parameters(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
         options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
         # We reach a discovered server by its address. Its certificate may have any name that the user has typed.
         permitted_names = [] if host in self._typed_hosts else self._typed_hosts
         with closing(libpq.connect_to_first_host(options, permitted_names)) as link:
             self.password = link.info.password or ""
-            link.execute(BEGIN)
+            link.execute(BEGIN_READ_ONLY)
             yield link
             link.execute("ROLLBACK")
 

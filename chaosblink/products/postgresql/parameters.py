@@ -25,7 +25,7 @@ TIMEOUTS = {
 }
 """libpq's timeouts. They apply only to the clients that imitate an application; our own have deadlines."""
 CRL = "sslcrl"
-NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
+CERTIFICATE_NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
 """The environment variable that tells our client processes which names a server's certificate may have."""
 # A `Setting` is a description for error messages and a pattern. With `in_cluster=False`, Kubernetes entries lack it.
 _TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)

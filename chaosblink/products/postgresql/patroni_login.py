@@ -18,7 +18,7 @@ from chaosblink.instances import Service
 from chaosblink.products.postgresql.parameters import TLS_MODES
 
 
-def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
+def login_guard_extensions(api: httpx.URL, service: Service) -> dict[str, Any]:
     """Return httpx's extensions for a request with the login; NotChecked if it must not be sent at all.
 
     We reach a server by its address, so httpx cannot check the name. The extension does that after the handshake, and

@@ -52,7 +52,9 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
     """
     place = servers.service.address, servers.service.port
     user, database, password = servers.credentials()
-    options = libpq.parameters(*place, user, database, password) | libpq.for_service(servers.service, *place)
+    options = libpq.connection_parameters(*place, user, database, password) | libpq.service_parameters(
+        servers.service, *place
+    )
     with closing(libpq.connect(**options)) as link:
         pid, is_beside = link.execute(_SESSION).fetchall()[0]
         is_direct = pid == link.info.backend_pid  # a pooler tells its client a made-up process id

@@ -1,9 +1,9 @@
 """Reads from PostgreSQL what its conformance rules judge, in read-only transactions.
 
-`read_state` fetches all settings and statistics of one server at once, and the rules share that `State`. The account
-may lack the right for a query. That matters only when a rule needs its rows: it then gets `NotChecked`, with the GRANT
-that would help. The *service* is the address that applications use, and the *administrator* is an optional second
-account with more rights.
+`read_state` fetches all settings and statistics of one server at once, and the rules share that `ServerState`. The
+account may lack the right for a query. That matters only when a rule needs its rows: it then gets `NotChecked`, with
+the GRANT that would help. The *service* is the address that applications use, and the *administrator* is an optional
+second account with more rights.
 """
 
 from __future__ import annotations
@@ -21,20 +21,22 @@ from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, one_line
 from chaosblink.products.postgresql import libpq, server_files
 from chaosblink.products.postgresql.description import PATRONI
-from chaosblink.products.postgresql.server import ROLE, Postgresql
+from chaosblink.products.postgresql.server import ROLE_QUERY, Postgresql
 from chaosblink.products.postgresql.server_files import Connection
 
 Row = dict[str, Any]
-REPMGR = "repmgrd"
+REPMGRD = "repmgrd"
 NEEDS_ADMINISTRATOR = "add a superuser to the account as admin_username and admin_password"
-_REVEALS = "not for an application: it also reveals primary_conninfo, which may hold a password"
-BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_timeout = '2s'; SAVEPOINT reading"
+_GRANT_WARNING = "not for an application: it also reveals primary_conninfo, which may hold a password"
+BEGIN_READ_ONLY = (
+    "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_timeout = '2s'; SAVEPOINT reading"
+)
 """Starts a reading. The server itself then refuses any write, and no setting stays in a pooler's session."""
-STUCK_S = 30
+ARCHIVE_STUCK_S = 30
 """Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
 RESTART_ORDER = "one standby at a time, and the primary after a switchover"
-RELOAD = "`SELECT pg_reload_conf();`"
-HBA = "pg_hba_file_rules()"
+RELOAD_COMMAND = "`SELECT pg_reload_conf();`"
+HBA_RULES = "pg_hba_file_rules()"
 HBA_IS_NEWER = "pg_stat_file(text, boolean)"
 """Two keys of `QUERIES`: the lines of pg_hba.conf, and whether that file has changed since it was loaded."""
 _NOT_FOR_MANAGED_SERVICES = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
@@ -50,9 +52,10 @@ QUERIES = {
         WHERE last_failed_time > coalesce(last_archived_time, '-infinity')""",
     "pg_is_wal_replay_paused()": "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END",
     "pg_ls_archive_statusdir()": f"""SELECT name FROM pg_ls_archive_statusdir(), pg_stat_archiver
-        WHERE name ~ 'ready$' AND greatest(modification, last_archived_time) < now() - interval '{STUCK_S} s'
+        WHERE name ~ 'ready$' AND greatest(modification, last_archived_time) < now() - interval '{ARCHIVE_STUCK_S} s'
         LIMIT 1""",
-    HBA: """SELECT type, database, user_name, address, netmask, auth_method, line_number, error IS NOT NULL AS error
+    HBA_RULES: """SELECT type, database, user_name, address, netmask, auth_method, line_number,
+        error IS NOT NULL AS error
         FROM pg_hba_file_rules() WHERE type IS DISTINCT FROM 'local'""",
     HBA_IS_NEWER: """SELECT FROM pg_settings WHERE CASE WHEN name = 'hba_file'
         THEN (pg_stat_file(setting, true)).modification > pg_conf_load_time() END""",
@@ -65,10 +68,12 @@ QUERIES = {
     "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
 }
 """The queries of `read_state`, each by the view or function for which the account needs a right."""
-ALLOWED = "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
+CALLABLE_FUNCTIONS = (
+    "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
+)
 """Returns the functions that the account may call. It comes first, because each refusal would be logged."""
 READ_FILE = "pg_read_file(text, bigint, bigint, boolean)"
-APPLICATION = """
+_APPLICATION_QUERY = """
 SELECT current_setting('synchronous_commit') AS synchronous_commit,
     current_setting('synchronous_standby_names') AS synchronous_standby_names,
     quote_ident(current_user) AS role, quote_ident(current_database()) AS database,
@@ -88,7 +93,7 @@ _FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
 
 
 @dataclass(frozen=True, repr=False)
-class State:
+class ServerState:
     """One server's answers to the `QUERIES` that the account may ask. Its settings may hold secrets."""
 
     own: Row
@@ -107,7 +112,7 @@ class State:
     def setting(self, name: str) -> str:
         """Return a setting that not every account sees; NotChecked with the grant if this one does not."""
         if name not in self.settings:
-            grant = f"GRANT pg_read_all_settings TO {self.own['name']} /* {_REVEALS} */"
+            grant = f"GRANT pg_read_all_settings TO {self.own['name']} /* {_GRANT_WARNING} */"
             raise NotChecked(f"the account may not read {name}", grant)
         return self.settings[name]
 
@@ -127,16 +132,16 @@ class State:
         names = [row["application_name"] or "" for row in self.rows("pg_stat_activity")]
         if any(name.startswith(PATRONI) for name in names):
             return PATRONI
-        return REPMGR if "repmgr" in names else ""
+        return REPMGRD if "repmgr" in names else ""
 
 
 @contextmanager
 def read_only_transaction(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
     """Connect to one server with a user, a database and a password, and yield the connection in a transaction."""
     place = server.address, server.port
-    options = libpq.parameters(*place, *account) | libpq.for_service(servers.service, *place)
+    options = libpq.connection_parameters(*place, *account) | libpq.service_parameters(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
-        link.execute(BEGIN)
+        link.execute(BEGIN_READ_ONLY)
         yield link
         link.execute("ROLLBACK")
 
@@ -145,7 +150,7 @@ def query_rows(link: Connection, query: str, *values: object) -> list[Row]:
     """Return a query's rows; NotChecked if it is refused, after which the transaction can go on."""
     try:
         return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
-    except libpq.REFUSALS as error:
+    except libpq.QUERY_REFUSALS as error:
         link.execute("ROLLBACK TO reading")
         raise NotChecked(one_line(error), NEEDS_ADMINISTRATOR) from None
 
@@ -155,11 +160,11 @@ def strongest_account(servers: Postgresql) -> tuple[str, str, str]:
     return servers.credentials(administrator=servers.has_administrator)
 
 
-def read_state(servers: Postgresql, server: Instance) -> State:
+def read_state(servers: Postgresql, server: Instance) -> ServerState:
     """Return a server's state, as the administrator sees it if there is one."""
     with read_only_transaction(servers, server, strongest_account(servers)) as link:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
-        denied = set(functions) - {row["name"] for row in query_rows(link, ALLOWED, functions)}
+        denied = set(functions) - {row["name"] for row in query_rows(link, CALLABLE_FUNCTIONS, functions)}
         is_managed_service = servers.service.has(MANAGED_ENDPOINT)
         if is_managed_service:
             denied.update(_NOT_FOR_MANAGED_SERVICES)
@@ -169,30 +174,32 @@ def read_state(servers: Postgresql, server: Instance) -> State:
                 with suppress(NotChecked):
                     answers[source] = query_rows(link, query)
         [own] = query_rows(link, _ACCOUNT_AND_TIMES)
-        return State(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
+        return ServerState(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
 
 
-def read_application(servers: Postgresql, server: Instance) -> Row:
+def read_as_application(servers: Postgresql, server: Instance) -> Row:
     """Return what depends on the application's role and database."""
     with read_only_transaction(servers, server, servers.credentials()) as link:
-        return query_rows(link, APPLICATION)[0]
+        return query_rows(link, _APPLICATION_QUERY)[0]
 
 
-def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
+def read_servers_behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
     """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
     place = servers.service.address, servers.service.port
     reached = []
-    options = libpq.parameters(*place, *servers.credentials()) | libpq.for_service(servers.service, *place)
+    options = libpq.connection_parameters(*place, *servers.credentials()) | libpq.service_parameters(
+        servers.service, *place
+    )
     try:
         for _ in range(2):
             with closing(libpq.connect(**options)) as link:
-                reached += link.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE.query).fetchall()
+                reached += link.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE_QUERY.query).fetchall()
     except psycopg.Error as error:
         return [{"error": one_line(error)}]
     return reached
 
 
-def answering(servers: Servers) -> list[Instance]:
+def answering_servers(servers: Servers) -> list[Instance]:
     """Return the servers that have said their role, the primary first."""
     return sorted(
         (server for server, answer in servers.answers.items() if answer.role),

@@ -9,17 +9,17 @@ from dataclasses import dataclass
 
 _LINE = re.compile(r"(?m)^[ \t]*(\w+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|''|\\.)*)'|([^\s#]*))")
 """A name, an optional `=`, and a value with or without quotes."""
-_MOST_FILES = 50
+_MAX_FILES = 50
 """Further includes count as unreadable, which also ends a circle."""
 
 
-def parsed(text: str) -> list[tuple[str, str]]:
+def parse_lines(text: str) -> list[tuple[str, str]]:
     """Return the names and values in the order of their lines. The last one of a name counts."""
     return [(name, re.sub(r"['\\]'", "'", quoted) or plain) for name, quoted, plain in _LINE.findall(text)]
 
 
 @dataclass
-class Files:
+class ConfReader:
     """Reads a server's configuration files. `read` and `names_in` return None for a path that is unreadable."""
 
     read: Callable[[str], str | None]
@@ -32,10 +32,10 @@ class Files:
         An unreadable include becomes a setting `include` or `include_dir`, so that the rules can report it.
         """
         self._opened += 1
-        if self._opened > _MOST_FILES or (text := self.read(path)) is None:
+        if self._opened > _MAX_FILES or (text := self.read(path)) is None:
             return None
         merged: dict[str, str] = {}
-        for name, value in parsed(text):
+        for name, value in parse_lines(text):
             place = posixpath.join(posixpath.dirname(path), value)
             directive = name.lower()
             if directive == "include_dir":
@@ -44,7 +44,7 @@ class Files:
                 merged[name] = value
             elif (included := self.settings(place)) is not None:
                 merged |= included
-            elif directive == "include" or self._opened > _MOST_FILES:
+            elif directive == "include" or self._opened > _MAX_FILES:
                 merged["include"] = place
         return merged
 

@@ -32,24 +32,24 @@ from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import rules as failover_rules
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.failover.takeover import LIMITS, Manager, is_caught_up, network_of
+from chaosblink.products.postgresql.failover.takeover import HOT_STANDBY_LIMITS, Manager, is_caught_up, network_of
 from chaosblink.products.postgresql.issuer import SSL_REQUEST
 from chaosblink.products.postgresql.readings import (
-    HBA,
+    ARCHIVE_STUCK_S,
     HBA_IS_NEWER,
-    RELOAD,
+    HBA_RULES,
+    RELOAD_COMMAND,
     RESTART_ORDER,
-    STUCK_S,
     Row,
-    read_application,
+    read_as_application,
     read_state,
 )
-from chaosblink.products.postgresql.server import Postgresql, why_asynchronous
+from chaosblink.products.postgresql.server import Postgresql, setting_that_skips_standbys
 
 # The engine applies every rule among this module's variables, in this order. These are defined elsewhere.
 manager = failover_rules.manager
 quorum = failover_rules.quorum
-members = members_rule("postgresql", "PostgreSQL", failover_rules.KILL, failover_rules.members)
+members = members_rule("postgresql", "PostgreSQL", failover_rules.KILL_EXPERIMENT, failover_rules.members)
 candidate = failover_rules.candidate
 promotion = failover_rules.promotion
 understood = failover_rules.understood
@@ -59,14 +59,14 @@ followers = failover_rules.followers
 service = failover_rules.service
 rejoin = failover_rules.rejoin
 
-_KILL = failover_rules.KILL
-_DISPOSABLE = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|client|client_queue)")
+_KILL = failover_rules.KILL_EXPERIMENT
+_DISPOSABLE_TABLES = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|client|client_queue)")
 """The tables that ZITADEL and its job queue leave unlogged on purpose."""
-_DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
+_PLACEHOLDER_COMMAND = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
 """The usual placeholders for an archive_command."""
 _MUST_BE_EQUAL = (
     "server_version",
-    *LIMITS,
+    *HOT_STANDBY_LIMITS,
     "max_replication_slots",
     "wal_level",
     "fsync",
@@ -78,7 +78,7 @@ _MUST_BE_EQUAL = (
     "standard_conforming_strings",
 )
 """Settings that applications or standbys depend on. Those that only tune a server may differ."""
-_OR_ACCEPT = "to accept the loss instead, put may_lose: 5s into a platform file"
+_OR_ACCEPT_LOSS = "to accept the loss instead, put may_lose: 5s into a platform file"
 
 
 @rule(
@@ -92,23 +92,23 @@ _OR_ACCEPT = "to accept the loss instead, put may_lose: 5s into a platform file"
 def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:  # the user's platform file accepts lost writes
         raise NotApplicable
-    settings = servers.read(read_application, servers.leader)
+    settings = servers.read(read_as_application, servers.leader)
     cluster = failover_rules.manager_of(servers)
-    if name := why_asynchronous(settings):
+    if name := setting_that_skips_standbys(settings):
         if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not cluster.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT}")
+        yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
     elif not servers.is_endpoint:
         # An archiver or a subscriber can confirm commits too, but can never be promoted.
-        others = [row for row in _confirming(cluster, "potential") if not row["is_standby"]]
+        others = [row for row in _confirming_senders(cluster, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
-            yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT}")
+            yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
 
 
-def _confirming(cluster: Manager, *further_states: str) -> list[Row]:
+def _confirming_senders(cluster: Manager, *further_states: str) -> list[Row]:
     """Return the primary's rows of pg_stat_replication for the clients that commits wait for."""
     return [row for row in cluster.senders if row["sync_state"] in ("sync", "quorum", *further_states)]
 
@@ -119,9 +119,9 @@ def _fix_for_asynchronous(cluster: Manager, settings: Row) -> str:
     The user may paste a command from it, so it has one only if that is safe in the cluster's present state.
     """
     with suppress(NotChecked, ConnectionError):
-        if why_asynchronous(settings) != "synchronous_commit":
+        if setting_that_skips_standbys(settings) != "synchronous_commit":
             return cluster.servers.if_healthy(cluster.to_synchronous())
-        caught_up = sum(map(is_caught_up, _confirming(cluster)))
+        caught_up = sum(map(is_caught_up, _confirming_senders(cluster)))
         if caught_up < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             return (
                 f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
@@ -131,7 +131,7 @@ def _fix_for_asynchronous(cluster: Manager, settings: Row) -> str:
             return "remove synchronous_commit from the options of the connection or the role"
         if settings["source"] == "configuration file":
             every = ", ".join(server.name for server in cluster.servers.answers)
-            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on {every}"
+            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD_COMMAND} on {every}"
         else:
             fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {cluster.servers.leader.name}"
             fix += ", which applies to that role's new sessions"
@@ -150,7 +150,7 @@ def _can_be_pasted(name: str) -> bool:
     LOSS,
     "Every server writes its commits to disk",
     effect="a power cut can corrupt that server's data",
-    fix=f"run `ALTER SYSTEM SET fsync = on;` and {RELOAD} there, then sync its disks; commits will take longer",
+    fix=f"run `ALTER SYSTEM SET fsync = on;` and {RELOAD_COMMAND} there, then sync its disks; commits will take longer",
     experiment=_KILL,
 )
 def _fsync(servers: Servers) -> Found:
@@ -170,8 +170,8 @@ def _fsync(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def unlogged(servers: Servers) -> Found:
-    database = servers.read(read_application, servers.leader)
-    if tables := [table for table in database["unlogged"] if not _DISPOSABLE.fullmatch(table)]:
+    database = servers.read(read_as_application, servers.leader)
+    if tables := [table for table in database["unlogged"] if not _DISPOSABLE_TABLES.fullmatch(table)]:
         more = f" and {len(tables) - 5} more" if len(tables) > 5 else ""
         command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
         where = f"in the database {database['database']} on {servers.leader.name}"
@@ -214,22 +214,22 @@ def libraries(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers admit the same clients",
     effect="a new primary will treat those clients differently",
-    fix=f"give the standbys the primary's lines in the same order, and run {RELOAD} on them; "
+    fix=f"give the standbys the primary's lines in the same order, and run {RELOAD_COMMAND} on them; "
     "if Patroni or an operator writes the file, change its settings instead",
     experiment=_KILL,
 )
 def hba(servers: Servers) -> Found:
     lines = {}
     for name, state in servers.compared(read_state).items():
-        if wrong := [row["line_number"] for row in state.rows(HBA) if row["error"]]:
-            fix = f"correct it before any restart, which would fail, and run {RELOAD} there"
+        if wrong := [row["line_number"] for row in state.rows(HBA_RULES) if row["error"]]:
+            fix = f"correct it before any restart, which would fail, and run {RELOAD_COMMAND} there"
             yield Finding(f"line {wrong[0]} of pg_hba.conf of {name} is invalid", fix)
         elif state.answers.get(HBA_IS_NEWER):
-            fix = f"see that the file still admits every client and standby, then run {RELOAD} there"
+            fix = f"see that the file still admits every client and standby, then run {RELOAD_COMMAND} there"
             yield Finding(f"{name} has not reloaded pg_hba.conf since it changed", fix)
         elif HBA_IS_NEWER not in state.answers:
             yield Unexamined("whether pg_hba.conf was reloaded")
-        for_clients = (row for row in state.rows(HBA) if not row["error"] and row["database"] != ["replication"])
+        for_clients = (row for row in state.rows(HBA_RULES) if not row["error"] and row["database"] != ["replication"])
         lines[name] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
     for line in sorted(set().union(*lines.values())):
         if lacking := [one for one in lines if line not in lines[one]]:
@@ -260,7 +260,7 @@ def archiving(servers: Servers) -> Found:
     states = servers.each(read_state)
     modes = {name: _archive_mode(state.settings) for name, state in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
-        if primary.settings["archive_mode"] != "off" and _discards(primary.settings) and not servers.had:
+        if primary.settings["archive_mode"] != "off" and _discards_wal(primary.settings) and not servers.had:
             how = "set up an archive, or turn this rule off"
             raise NotChecked("there is no archive, because archive_command discards the WAL", how)
         raise NotApplicable
@@ -271,17 +271,17 @@ def archiving(servers: Servers) -> Found:
     if failed := primary.rows("pg_stat_archiver"):
         yield Finding(f"WAL archiving fails on {name}, last for {failed[0]['last_failed_wal']}", repair)
     elif primary.answers.get("pg_ls_archive_statusdir()"):
-        yield Finding(f"WAL archiving on {name} has been stuck for over {STUCK_S} s", repair)
+        yield Finding(f"WAL archiving on {name} has been stuck for over {ARCHIVE_STUCK_S} s", repair)
 
 
 def _archive_mode(settings: dict[str, str]) -> str:
     """Return a server's `archive_mode`, or `off` if no command or library keeps the WAL."""
-    keeps = settings.get("archive_library") or (settings.get("archive_command") and not _discards(settings))
+    keeps = settings.get("archive_library") or (settings.get("archive_command") and not _discards_wal(settings))
     return settings["archive_mode"] if keeps else "off"
 
 
-def _discards(settings: dict[str, str]) -> bool:
-    return bool(_DISCARDS.fullmatch(settings.get("archive_command", "")))
+def _discards_wal(settings: dict[str, str]) -> bool:
+    return bool(_PLACEHOLDER_COMMAND.fullmatch(settings.get("archive_command", "")))
 
 
 @rule(
@@ -312,9 +312,9 @@ def _begins_tls(link: socket.socket) -> bool:
     return link.recv(1) == b"S"
 
 
-def _presented(servers: Postgresql, server: Instance) -> Presented | None:
+def _read_certificate(servers: Postgresql, server: Instance) -> Presented | None:
     """Return the certificate only if clients verify it; without a CA, they accept an expired one."""
     return presented(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
 
 
-_certificate = certificate_rule("postgresql", _KILL, _presented, f"run {RELOAD}")
+_certificate = certificate_rule("postgresql", _KILL, _read_certificate, f"run {RELOAD_COMMAND}")

@@ -58,17 +58,17 @@ class Sql(Question):
         return Question.proves_down(self, error) or NOT_RUNNING in str(error)
 
 
-IDENTITY = (
+SERVER_IDENTITY_SQL = (
     "to_char(pg_postmaster_start_time() AT TIME ZONE 'UTC', '\"the server started at\" YYYY-MM-DD HH24:MI:SS.US')"
 )
 """An SQL expression that tells servers apart for any account and behind any pooler, by their start time."""
-POSITION = Sql(
+POSITION_QUERY = Sql(
     b"SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' AS at",
     otherwise=b"SELECT NULL AS at",
 )
-ROLE = Sql(f"SELECT pg_is_in_recovery() AS standby, {IDENTITY} AS identity".encode())
+ROLE_QUERY = Sql(f"SELECT pg_is_in_recovery() AS standby, {SERVER_IDENTITY_SQL} AS identity".encode())
 """The query for the role that every provider allows. It does not tell whether a standby is attached."""
-_SIZE = Sql(b"""
+_SIZE_QUERY = Sql(b"""
 SELECT sum(bytes) AS bytes, sum(CASE
     WHEN datname = current_database() THEN (
         SELECT sum(pg_total_relation_size(oid)) FROM pg_class WHERE relkind = 'r' AND oid >= 16384
@@ -98,8 +98,8 @@ class Postgresql(Server):
     disk = PostgresqlDisk
     question = Sql(
         b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached, "
-        + f"{IDENTITY} AS identity".encode(),
-        otherwise=ROLE.query,
+        + f"{SERVER_IDENTITY_SQL} AS identity".encode(),
+        otherwise=ROLE_QUERY.query,
     )
     leading = "primary"
     working = ("primary", "standby")
@@ -125,7 +125,11 @@ class Postgresql(Server):
     @classmethod
     def asks(cls, known: Known) -> Question:
         """Ask a managed service only for its role, because every refusal would be an error in its log."""
-        return ROLE if cls.name in known.services and known.services[cls.name].has(MANAGED_ENDPOINT) else cls.question
+        return (
+            ROLE_QUERY
+            if cls.name in known.services and known.services[cls.name].has(MANAGED_ENDPOINT)
+            else cls.question
+        )
 
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
@@ -139,7 +143,7 @@ class Postgresql(Server):
     @classmethod
     def position(cls, ask: Ask, _known: Known) -> Position | None:
         """Return how much WAL a primary has written or a standby has replayed, in bytes; None if it refuses."""
-        at = ask(POSITION)[0]["at"]
+        at = ask(POSITION_QUERY)[0]["at"]
         return None if at is None else Position(int(at))
 
     @classmethod
@@ -150,7 +154,7 @@ class Postgresql(Server):
 
     def size_if_leading(self, instance: Instance) -> Size | None:
         """Return the size of the databases to which the account may connect."""
-        [size] = self.ask(instance, _SIZE)
+        [size] = self.ask(instance, _SIZE_QUERY)
         return None if size["bytes"] is None else Size(int(size["bytes"]), turnover=int(size["turnover"] or 0))
 
     def healthy(self, instance: Instance) -> bool:
@@ -165,7 +169,7 @@ class Postgresql(Server):
         """Return why a server is not healthy; empty if it is."""
         try:
             with self.administrator(instance) as connection:
-                trouble = _value(connection, TROUBLE)
+                trouble = _query_value(connection, _STANDBY_TROUBLE_QUERY)
         except psycopg.Error as error:
             trouble = f"does not answer the administrator ({one_line(error)})"
         return f"{instance.name} {trouble}" if trouble else ""
@@ -202,8 +206,8 @@ class Postgresql(Server):
         """Check that every standby streams through a slot and counts for synchronous commits."""
         try:
             with self.administrator(primary) as connection:
-                senders = connection.execute(REPLICATION).fetchall()
-                named = _value(connection, "SHOW synchronous_standby_names").strip()
+                senders = connection.execute(_SENDERS_QUERY).fetchall()
+                named = _query_value(connection, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
             return Findings([f"{primary.name}: {_on_one_line(error)}"])
         # Match a standby by its application name, or else by its address.
@@ -211,7 +215,7 @@ class Postgresql(Server):
         by_name = {name: state for name, _, *state in senders}
         states = by_address | by_name
         troubles = [
-            f"{server.name} {why}" for server in standbys if (why := _not_synchronous(*states.get(server.name, ())))
+            f"{server.name} {why}" for server in standbys if (why := _why_not_synchronous(*states.get(server.name, ())))
         ]
         if named in ("", "*"):
             troubles.append("synchronous_standby_names does not name the standbys")
@@ -219,15 +223,15 @@ class Postgresql(Server):
 
     def _why_behind(self, follower: Instance) -> str:
         with suppress(psycopg.Error), self.client(follower) as connection:
-            if (delay := _value(connection, "SHOW recovery_min_apply_delay")) != "0":
+            if (delay := _query_value(connection, "SHOW recovery_min_apply_delay")) != "0":
                 return f"is delayed on purpose (recovery_min_apply_delay is {delay})"
         return ""
 
     def obstacles(self, instance: Instance) -> list[str]:
         """Say what the account's hanging writes wait for."""
         with self.client(instance) as connection:
-            events = [event for (event,) in connection.execute(_WAITING)]
-            standbys = _value(connection, "SHOW synchronous_standby_names")
+            events = [event for (event,) in connection.execute(_WAIT_EVENTS_QUERY)]
+            standbys = _query_value(connection, "SHOW synchronous_standby_names")
         meanings = {"IPC/SyncRep": f"a synchronous standby (SyncRep; synchronous_standby_names is {standbys})"}
         return [f"writes on {instance.name} waited for {meanings.get(event, event)}" for event in events]
 
@@ -239,7 +243,7 @@ class Postgresql(Server):
         """Return the version that the server reports."""
         try:
             with self.client(instance) as connection:
-                return str(_value(connection, "SHOW server_version"))
+                return str(_query_value(connection, "SHOW server_version"))
         except psycopg.Error:
             return ""
 
@@ -272,24 +276,24 @@ class Postgresql(Server):
         from chaosblink.products.postgresql import waits  # imports client libraries
 
         connect = self.administrator if self.has_administrator else self.client
-        return waits.of_standby(self.target, connect) + self._waits_of_service()
+        return waits.read_manager_waits(self.target, connect) + self._waits_of_service()
 
     def _waits_of_service(self) -> list[Wait]:
         from chaosblink.products.postgresql import waits
 
-        return waits.of_service(self.client)
+        return waits.read_pgpool_waits(self.client)
 
     def _failover_settings(self, instance: Instance) -> dict[str, float]:
         """Return one server's live repmgr settings (s and counts) and PostgreSQL settings (ms)."""
         try:
             with self.administrator(instance) as connection:
                 path = "regexp_replace(current_setting('data_directory'), '[^/]+/?$', 'repmgr.conf')"
-                written = _value(connection, f"SELECT pg_read_file({path})")
+                written = _query_value(connection, f"SELECT pg_read_file({path})")
                 retry = "SELECT setting FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
-                found = {"wal_retrieve_retry_interval": float(_value(connection, retry))}
+                found = {"wal_retrieve_retry_interval": float(_query_value(connection, retry))}
         except psycopg.Error as error:
             raise PlatformError(f"{instance.name} did not report its settings: {_on_one_line(error)}") from None
-        for name in REPMGR:
+        for name in _REPMGR_TIMING_SETTINGS:
             line = re.search(rf"^{name}\s*=\s*'?(\d+)", written, re.MULTILINE)
             if line is None:
                 raise PlatformError(f"repmgr.conf of {instance.name} does not set {name}: the outage bound is unknown")
@@ -309,18 +313,18 @@ class Postgresql(Server):
                 value("admin_dbname") or value("dbname"),
                 value("admin_password"),
             )
-        return libpq.account_of(self.service)
+        return libpq.current_account(self.service)
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
         if not instance and self.service.has(HOST_LIST_SETTING):  # a list of hosts, in which libpq finds the primary
             address = (self.service.address, self.service.port)
-        parameters = libpq.parameters(*address, *account) | libpq.for_service(self.service, *address)
+        parameters = libpq.connection_parameters(*address, *account) | libpq.service_parameters(self.service, *address)
         options = f"{parameters.pop('options', '')} -c statement_timeout={int(PATIENCE_S * 1000)}"
         return libpq.connect(**parameters, options=options.strip())
 
 
-def why_asynchronous(settings: Mapping[str, str]) -> str:
+def setting_that_skips_standbys(settings: Mapping[str, str]) -> str:
     """Return the setting that lets a commit end before a standby has it; empty if commits wait."""
     if not settings[SYNC_STANDBY_NAMES].strip():
         return SYNC_STANDBY_NAMES
@@ -331,32 +335,32 @@ def _on_one_line(error: psycopg.Error) -> str:
     return " ".join(str(error).split())
 
 
-def _value(connection: psycopg.Connection[Any], question: str) -> Any:
+def _query_value(connection: psycopg.Connection[Any], question: str) -> Any:
     row = connection.execute(question).fetchone()
     return row[0] if row else None
 
 
-TROUBLE = """
+_STANDBY_TROUBLE_QUERY = """
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN ''
     WHEN pg_is_wal_replay_paused() THEN 'has paused its replay'
     WHEN NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') THEN 'does not stream' END
 """
 """Returns why a standby does not follow, as the end of a sentence."""
 
-_WAITING = """
+_WAIT_EVENTS_QUERY = """
 SELECT DISTINCT wait_event_type || '/' || wait_event FROM pg_stat_activity
 WHERE state = 'active' AND usename = current_user AND query ~ 'INSERT INTO chaos' AND wait_event IS NOT NULL
   AND now() - query_start > '1 s'
 """
 
-REPLICATION = """
+_SENDERS_QUERY = """
 SELECT r.application_name, host(r.client_addr), r.state, r.sync_state, coalesce(bool_or(s.active), false)
 FROM pg_stat_replication r LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid
 GROUP BY 1, 2, 3, 4
 """
 
 
-def _not_synchronous(state: str = "not connected", sync: str = "", has_slot: bool = False) -> str:
+def _why_not_synchronous(state: str = "not connected", sync: str = "", has_slot: bool = False) -> str:
     """Return what is wrong with a standby, given its row of REPLICATION; empty if nothing is."""
     if state != "streaming":
         return f"is {state}"
@@ -368,7 +372,7 @@ def _not_synchronous(state: str = "not connected", sync: str = "", has_slot: boo
 PROMOTION_MS = 1000.0
 """Time allowed for pg_promote until the server accepts writes. It needs about 0.3 s on a busy machine."""
 
-REPMGR = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
+_REPMGR_TIMING_SETTINGS = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
 """The settings of repmgr.conf that `bound` needs."""
 
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.apis import inside
-from chaosblink.products.postgresql.repmgr_conf import Files
+from chaosblink.products.postgresql.apis import run_on_server
+from chaosblink.products.postgresql.repmgr_conf import ConfReader
 
 if TYPE_CHECKING:
     from chaosblink.components.target import Target
@@ -52,25 +52,25 @@ def repmgr_conf(
     return "", {}
 
 
-def _through_sql(link: Connection) -> Files:
+def _through_sql(link: Connection) -> ConfReader:
     def ask(query: str, path: str) -> Any:
         with suppress(psycopg.Error), link.transaction():  # an error must not spoil the caller's transaction
             return link.execute(query, [path]).fetchall()[0][0]
         return None
 
-    return Files(read=partial(ask, READ), names_in=partial(ask, _LIST))
+    return ConfReader(read=partial(ask, READ), names_in=partial(ask, _LIST))
 
 
-def _through_shell(target: Target, server: Instance) -> Files:
+def _through_shell(target: Target, server: Instance) -> ConfReader:
     def output(program: str, path: str) -> str | None:
         if not path.startswith("/"):
             return None  # only PostgreSQL resolves a path from its data directory
         script = f'{program} "$0" && echo .'  # the dot tells an empty file from a failure
-        printed = inside(target, server, "sh", "-c", script, path).rstrip()
+        printed = run_on_server(target, server, "sh", "-c", script, path).rstrip()
         return printed[:-1] if printed else None
 
     def names_in(folder: str) -> list[str] | None:
         listing = output("ls", folder)
         return None if listing is None else listing.splitlines()
 
-    return Files(read=partial(output, "cat"), names_in=names_in)
+    return ConfReader(read=partial(output, "cat"), names_in=names_in)

@@ -17,18 +17,18 @@ from chaosblink.components.questions import Known, Link
 from chaosblink.instances import Instance, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.libpq import (
-    REFUSALS,
+    QUERY_REFUSALS,
     Connection,
-    account_of,
     connect_async,
-    cut,
-    for_service,
-    parameters,
+    connection_parameters,
+    current_account,
+    cut_connection,
     renew_account,
-    with_addresses,
+    service_parameters,
+    with_resolved_hosts,
 )
 
-_UNANSWERED = 3
+_MAX_ABANDONED_QUERIES = 3
 """The most abandoned queries that one process leaves waiting at a server or pooler."""
 
 
@@ -49,14 +49,14 @@ class SqlLink(Link):
             *(host for host, _ in split_hosts(instance.address))
         )  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
-            account = account_of(service)
-            own = for_service(service, instance.address, instance.port)
+            account = current_account(service)
+            own = service_parameters(service, instance.address, instance.port)
         else:
             account = ("chaos", "chaos", known.secret("chaos-password"))  # user, database and password
             own = {}
-        self._parameters = parameters(instance.address, instance.port, *account) | own
+        self._parameters = connection_parameters(instance.address, instance.port, *account) | own
         self._password_file = service.files.get("password", "") if service else ""
-        self._budgets = Budgets("questions", _UNANSWERED, counts=False)
+        self._budgets = Budgets("questions", _MAX_ABANDONED_QUERIES, counts=False)
         self._link: Connection | None = None
         self._login: asyncio.Task[Connection] | None = None
 
@@ -77,7 +77,7 @@ class SqlLink(Link):
         try:
             try:
                 cursor = await connection.execute(self._query)
-            except REFUSALS:
+            except QUERY_REFUSALS:
                 if not self._fallback:
                     raise
                 self._query = self._fallback
@@ -89,12 +89,12 @@ class SqlLink(Link):
 
     def _abandon(self, asked: Connection) -> None:
         self._budgets.of(asked).abandon(asked)
-        cut(asked)
+        cut_connection(asked)
 
     async def _log_in(self) -> Connection:
         """Connect within the budget. After a refusal, retry if the account has been rotated."""
         try:
-            self._link = await self._budgets.connect(connect_async, with_addresses(self._parameters))
+            self._link = await self._budgets.connect(connect_async, with_resolved_hosts(self._parameters))
         except psycopg.OperationalError as error:
             if not renew_account(self._parameters, self._password_file, self._parameters, error):
                 raise
@@ -109,7 +109,7 @@ class SqlLink(Link):
         if (link := self._link) is not None:
             self._link = None
             if link.lock.locked():
-                cut(link)
+                cut_connection(link)
             # Wait until a running query has ended. Otherwise the event loop would still watch its socket, which the
             # budget's copy keeps open, and would wake up for it forever.
             async with link.lock:

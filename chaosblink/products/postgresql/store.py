@@ -28,12 +28,13 @@ from chaosblink.instances import Instance, PlatformError, authority, one_line, s
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import server as postgresql
 from chaosblink.products.postgresql.description import MANAGED_BY, PATRONI, PATRONI_SESSIONS
-from chaosblink.products.postgresql.libpq import REFUSALS, PostgresqlRoute
+from chaosblink.products.postgresql.libpq import QUERY_REFUSALS
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import LOCK_KEY, own_sweeper
 from chaosblink.products.postgresql.writer import PatientPostgresql, PostgresqlPath
 from chaosblink.waiting import Timeout, until
 
-CONNECTIONS = 20
+TRIAL_CONNECTIONS = 20
 """New connections that must all accept a write. A Service that also leads to a standby passes once in a million."""
 COMMIT_WITHIN_S = 15.0
 CANCEL_WAITING = f"""
@@ -42,8 +43,8 @@ WHERE locktype = 'advisory' AND classid = {LOCK_KEY} AND datname = current_datab
 """
 """Ends the writes of a killed run that still wait for a standby, and keep the tables locked."""
 _WHO_SERVES = f"""
-SELECT {postgresql.IDENTITY} AS identity, pg_is_in_recovery() AS standby, host(inet_server_addr()) AS address,
-  inet_server_port() AS port, to_regclass('chaos_ops') IS NOT NULL AS has_table
+SELECT {postgresql.SERVER_IDENTITY_SQL} AS identity, pg_is_in_recovery() AS standby,
+  host(inet_server_addr()) AS address, inet_server_port() AS port, to_regclass('chaos_ops') IS NOT NULL AS has_table
 """
 """Asks which server is behind the clients' address, and whether it has our table."""
 
@@ -85,7 +86,7 @@ class Postgresql(Store):
             return set()
         try:
             return str(self._ask(leader, postgresql_check.WAL_POSITIONS)[0])
-        except REFUSALS:
+        except QUERY_REFUSALS:
             return self._held(leader)
 
     def _held(self, instance: Instance) -> set[str]:
@@ -148,12 +149,12 @@ class Postgresql(Store):
         names = ("synchronous_standby_names", "synchronous_commit", "fsync")
         try:
             values = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
-        except (*REFUSALS, psycopg.errors.UndefinedObject):
+        except (*QUERY_REFUSALS, psycopg.errors.UndefinedObject):
             return {"replication": "not readable"}
-        with suppress(*REFUSALS):
+        with suppress(*QUERY_REFUSALS):
             if self._ask(leader, PATRONI_SESSIONS)[0]:
                 values[MANAGED_BY] = PATRONI
-        replication = "asynchronous" if postgresql.why_asynchronous(values) else "synchronous"
+        replication = "asynchronous" if postgresql.setting_that_skips_standbys(values) else "synchronous"
         return {"replication": replication} | {name: value or "empty" for name, value in values.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
@@ -169,7 +170,7 @@ class Postgresql(Store):
                 if self._route.listed:  # the service is a list of hosts
                     for host, port in split_hosts(self._route.address, self._route.port):
                         self._check_host(replace(leader, address=host, port=port))
-                for _ in range(CONNECTIONS):
+                for _ in range(TRIAL_CONNECTIONS):
                     self._commit("INSERT INTO chaos_check VALUES ('')")
             except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable) as error:
                 cause = f"{one_line(error)}, so the service also leads to other servers than {leader.name}"
@@ -202,6 +203,6 @@ class Postgresql(Store):
         with self._route.connect(leader) as link, link.transaction():
             for setting in ("statement_timeout = 0", "lock_timeout = '5s'", "synchronous_commit = local"):
                 link.execute(f"SET LOCAL {setting}".encode())
-            with suppress(*REFUSALS), link.transaction():
+            with suppress(*QUERY_REFUSALS), link.transaction():
                 link.execute(CANCEL_WAITING.encode())
             link.execute(self._route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

@@ -1,8 +1,8 @@
 """Asks PostgreSQL servers about themselves, for the commands that write and check a platform file.
 
-`chaosblink describe` calls `ask` with a `Door`: a container's port, and the passwords in its environment. The result, a
-`Told`, says which cluster the server belongs to, which account works, and how long a failover waits. `chaosblink check`
-calls `members` to find standbys that the file lacks.
+`chaosblink describe` calls `ask_port` with a `Door`: a container's port, and the passwords in its environment. The
+result, a `Told`, says which cluster the server belongs to, which account works, and how long a failover waits.
+`chaosblink check` calls `compare_members` to find standbys that the file lacks.
 """
 
 from __future__ import annotations
@@ -20,30 +20,30 @@ import psycopg
 from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
 from chaosblink.products.postgresql.manager_defaults import PATRONI_WAITS_S, REPMGR_DEFAULTS
 
-Link = psycopg.Connection[Any]
+Connection = psycopg.Connection[Any]
 STANDBYS_QUERY = """
 SELECT r.application_name FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
 WHERE a.datid IS NULL AND r.application_name !~* 'pg_receive|pg_basebackup|backup|barman|wal-g|pghoard'
 """
 """Lists the standbys for any account. A subscriber has a database, and the other programs only archive WAL."""
-USERS = {
+USER_VARIABLES = {
     "POSTGRES_PASSWORD": "POSTGRES_USER",
     "POSTGRESQL_PASSWORD": "POSTGRESQL_USERNAME",
     "PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME",
     "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",
 }
 """The variable with the user of each password's variable; the default user is postgres."""
-DATABASES = ("POSTGRES_DB", "POSTGRES_DATABASE", "POSTGRESQL_DATABASE", "PGDATABASE")
+DATABASE_VARIABLES = ("POSTGRES_DB", "POSTGRES_DATABASE", "POSTGRESQL_DATABASE", "PGDATABASE")
 MONITOR = re.compile(r"pg_autoctl(: monitor| create monitor)")
 NO_PASSWORD = "it accepts no password that its container shows"
 ANY_PASSWORD = "it asks this machine for no password, so any value will do"
 
 
-def ask(door: Door) -> Told | None:
+def ask_port(door: Door) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     if MONITOR.search(door.commands):
         return Told("postgresql", outsider="it is the monitor of pg_auto_failover")
-    dbname = next(filter(None, map(door.variables.get, DATABASES)), "postgres")
+    dbname = next(filter(None, map(door.variables.get, DATABASE_VARIABLES)), "postgres")
     refusal = None
     for source, username, password in _accounts(door):
         account: dict[str, Any] = {"user": username, "password": password, "dbname": dbname, "passfile": "/nonexistent"}
@@ -70,21 +70,21 @@ def _accounts(door: Door) -> Iterator[tuple[str, str, str]]:
     """Yield the source, the user and the password of each account to try. The last has no source and no password."""
     for source, password in door.secrets.items():
         variable = source.partition(":")[2].removesuffix("_FILE")  # the variable's name follows a colon
-        yield source, door.variables.get(USERS.get(variable, "")) or "postgres", password
-    yield "", next(filter(None, map(door.variables.get, USERS.values())), "postgres"), ""
+        yield source, door.variables.get(USER_VARIABLES.get(variable, "")) or "postgres", password
+    yield "", next(filter(None, map(door.variables.get, USER_VARIABLES.values())), "postgres"), ""
 
 
-def _ask_server(link: Link, door: Door) -> Told:
+def _ask_server(link: Connection, door: Door) -> Told:
     [(follows, port)] = link.execute("SELECT pg_is_in_recovery(), current_setting('port')::int")
     waits_s, waiter = _failover_wait(link, door)
-    cluster = _value(link, "SELECT system_identifier::text FROM pg_control_system()")
+    cluster = _query_value(link, "SELECT system_identifier::text FROM pg_control_system()")
     return Told("postgresql", cluster=cluster, leads=not follows, own_port=port, waits_s=waits_s, waiter=waiter)
 
 
-def _failover_wait(link: Link, door: Door) -> tuple[int, str]:
+def _failover_wait(link: Connection, door: Door) -> tuple[int, str]:
     """Return the seconds for which the failover manager waits, and its name; 0 if it does not tell."""
     with suppress(ValueError, AttributeError):  # Patroni keeps a copy of the cluster's settings beside the data
-        settings = json.loads(_value(link, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
+        settings = json.loads(_query_value(link, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
         return int(settings.get("ttl", PATRONI_WAITS_S)), "Patroni"
     if match := re.search(r"repmgrd.*?(?:-f|--config-file)[= ]*(\S+)", door.commands):
         written = door.read(match[1])
@@ -97,7 +97,7 @@ def _repmgr_setting(conf: str, name: str) -> int:
     return int(line[1]) if line else REPMGR_DEFAULTS[name]
 
 
-def _value(link: Link, query: str) -> str:
+def _query_value(link: Connection, query: str) -> str:
     """Return a query's only value; nothing if the account may not ask."""
     with suppress(psycopg.Error):
         [(found,)] = link.execute(query.encode())
@@ -105,7 +105,7 @@ def _value(link: Link, query: str) -> str:
     return ""
 
 
-def members(servers: RunningServers) -> Members:
+def compare_members(servers: RunningServers) -> Members:
     """Return the standbys that stream from a listed server, but are not listed themselves."""
     instances = servers.instances()
     streaming = []

@@ -28,14 +28,15 @@ from psycopg.sql import SQL
 from chaosblink.clients.address_book import follow, update_instances
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.libpq import REFUSALS, Connection, PostgresqlRoute, connect_async
+from chaosblink.products.postgresql.libpq import QUERY_REFUSALS, Connection, connect_async
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.system.child_process import take_precedence
 
 WAITING_LIMIT = 45
 """The most writes of ours that may wait on one server. Our clients have at most 36 under way at a time."""
 LOCK_KEY = int.from_bytes(b"Blnk")
 """The first key of our advisory locks."""
-HAS_ROOM = f"""EXISTS (
+BELOW_WAITING_LIMIT_SQL = f"""EXISTS (
   SELECT FROM generate_series(1, {WAITING_LIMIT}) AS place WHERE pg_try_advisory_xact_lock({LOCK_KEY}, place)
 )"""
 """The SQL condition under which a statement may write. It keeps the limit even if the sweeper is cut off.
@@ -76,9 +77,9 @@ WHERE name IN ('statement_timeout', 'idle_session_timeout', 'transaction_timeout
 """
 """An account's timeouts would end a sweep early, and a lifeline while its client lives."""
 CONNECT_EVERY_S = 1.0
-LINGERS_S = 60
+LINGER_S = 60
 """Seconds after the client's end for which the sweeper still waits for a server that does not answer."""
-AWAITED_S = 3.0
+WAIT_FOR_SWEEPER_S = 3.0
 """Seconds that a client which ends in order waits for its sweeper."""
 
 
@@ -117,7 +118,7 @@ class Sweeper:
         finally:
             os.close(self._pipe)
             self._pipe = None
-            if select.select([ended], [], [], AWAITED_S)[0]:
+            if select.select([ended], [], [], WAIT_FOR_SWEEPER_S)[0]:
                 os.waitpid(pid, 0)
             os.close(ended)
 
@@ -144,14 +145,14 @@ def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
         for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - keep:
             os.dup2(nothing, number)
         take_precedence()  # raises this process's priority
-        asyncio.run(_Sweeping(spec, name).run(pipe))
+        asyncio.run(_SweeperProcess(spec, name).run(pipe))
     except Exception:
         traceback.print_exc(file=sys.stderr)
     finally:
         os._exit(0)
 
 
-class _Sweeping:
+class _SweeperProcess:
     """The sweeper's process: connects to each server directly, but only while there may be something to cancel."""
 
     def __init__(self, spec: Spec, name: str) -> None:
@@ -172,7 +173,7 @@ class _Sweeping:
         while await reader.read(4096):
             self._sweep_every_server()
         self._client_ended = True
-        signal.alarm(LINGERS_S)  # ends this process, whatever it waits for
+        signal.alarm(LINGER_S)  # ends this process, whatever it waits for
         for server in list(self._lifelines):
             await self._drop_lifeline(server)
         self._sweep_every_server()
@@ -192,7 +193,7 @@ class _Sweeping:
                 await self._sweep(server)
             except OSError:  # the password's file was removed with the platform
                 return
-            except REFUSALS:  # `check` has warned that abandoned writes cannot be cancelled
+            except QUERY_REFUSALS:  # `check` has warned that abandoned writes cannot be cancelled
                 return
             except psycopg.Error as error:
                 if self._client_ended and "Connection refused" in str(error):

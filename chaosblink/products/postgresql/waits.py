@@ -1,8 +1,8 @@
 """Computes from the live settings of Patroni, repmgr and PgPool how long each of them waits in a failover.
 
-The report uses these `Wait`s to explain an outage, and to name the setting that would shorten it. `of_standby` and
-`of_service` read the settings from servers. `of_patroni`, `of_repmgr` and `of_pgpool` do the sums. A setting that
-cannot be read gives no wait, and that part of an outage stays unexplained.
+The report uses these `Wait`s to explain an outage, and to name the setting that would shorten it. `read_manager_waits`
+and `read_pgpool_waits` read the settings from servers. `patroni_waits`, `repmgr_waits` and `pgpool_waits` do the sums.
+A setting that cannot be read gives no wait, and that part of an outage stays unexplained.
 
 A `Wait` lasts from `least_ms` to `most_ms`, and `work_ms` allows for the work after it. `says` is the report's sentence
 about it, `settings` would shorten it, and `limit` is advice on changing them. `after` restricts it to one kind of
@@ -24,7 +24,7 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql import server_files
-from chaosblink.products.postgresql.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.apis import Address, PatroniReader, configured_addresses
 from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_DEFAULTS,
     PATRONI_PORT,
@@ -36,55 +36,57 @@ from chaosblink.system import scalars
 if TYPE_CHECKING:
     from chaosblink.components.target import Target
 
-STANDBY = """
+_STANDBY_QUERY = """
 SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, bigint, boolean)', 'execute'),
     ARRAY(SELECT application_name FROM pg_stat_activity)
 """
 """Patroni and repmgrd keep a session on their server, and every account sees the names of sessions."""
 
-PEERS_MS = 2000.0
+PEER_TIMEOUT_MS = 2000.0
 """Before a Patroni takes the leader's key, it asks each peer, and waits this long for one that is silent."""
-_LEAST_TTL = 20
+_MIN_TTL_S = 20
 """Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
-_EDIT = "Change it with patronictl's edit-config, which needs no restart"
+_EDIT_CONFIG_ADVICE = "Change it with patronictl's edit-config, which needs no restart"
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 
 _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|retry_delay))\d+")
 """PgPool's settings for one server end in its number, and override the general ones."""
 
 
-def of_standby(target: Target, connect: Callable[[Instance], Connection]) -> list[Wait]:
+def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]) -> list[Wait]:
     """Return the waits of Patroni or repmgr as the first standby has them, because the standbys decide."""
     for server in target.instances("postgresql"):
         with suppress(psycopg.Error), connect(server) as link:
-            [(is_standby, reads_files, sessions)] = link.execute(STANDBY).fetchall()
+            [(is_standby, reads_files, sessions)] = link.execute(_STANDBY_QUERY).fetchall()
             if not is_standby:
                 continue
             if any(name and name.startswith("Patroni") for name in sessions):
                 on_disk = server_files.patroni_configuration(link) if reads_files else ""
-                return list(of_patroni(on_disk or _from_patroni(target, server), _kill_spares_patroni(target)))
+                return list(
+                    patroni_waits(on_disk or _configuration_from_api(target, server), _kill_spares_patroni(target))
+                )
             if "repmgr" in sessions:
                 _, settings = server_files.repmgr_conf(target, server, link, reads_files)
-                return list(of_repmgr(settings))
+                return list(repmgr_waits(settings))
             return []
     return []
 
 
-def of_service(connect: Callable[[], Connection]) -> list[Wait]:
+def read_pgpool_waits(connect: Callable[[], Connection]) -> list[Wait]:
     """Return PgPool's wait if the clients' address is a PgPool. Any other server refuses the command."""
     with suppress(psycopg.Error, LookupError, ValueError), connect() as link:
         rows = link.execute("PGPOOL SHOW ALL").fetchall()
-        return list(of_pgpool({name: value for name, value, *_ in rows}))
+        return list(pgpool_waits({name: value for name, value, *_ in rows}))
     return []
 
 
-def _from_patroni(target: Target, server: Instance) -> str:
+def _configuration_from_api(target: Target, server: Instance) -> str:
     """Return Patroni's configuration as JSON; empty if its API does not answer."""
     service = target.services().get(server.component, Service())
-    named = addresses(service, "patroni_api")
+    named = configured_addresses(service, "patroni_api")
     for address in named or [Address(PATRONI_PORT)]:
         with suppress(NotChecked, KeyError):
-            pages = PatroniPages(address, not named).read(target, service, server, "/config")
+            pages = PatroniReader(address, not named).read(target, service, server, "/config")
             return json.dumps(pages["/config"])
     return ""
 
@@ -102,7 +104,7 @@ def _kill_spares_patroni(target: Any) -> bool:
     return all(_OWN_PID_FILE.search(file) for file in pid_files)
 
 
-def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
+def patroni_waits(configuration: str, spared: bool = False) -> Iterator[Wait]:
     """Yield the waits until the leader's key is free, from Patroni's configuration as JSON.
 
     1. If Patroni dies or is cut off, its key expires after `ttl`.
@@ -131,19 +133,19 @@ def _until_key_expires(ttl: float, loop_wait: float, retry_timeout: float) -> It
             most_ms=1000 * seconds,
             says=f"Patroni waits up to {seconds:g} s for its leader",
             settings=settings,
-            work_ms=WORK_MS + PEERS_MS,
+            work_ms=WORK_MS + PEER_TIMEOUT_MS,
             only_if_sudden=True,
             limit=limit,
         )
 
-    if ttl > _LEAST_TTL:
+    if ttl > _MIN_TTL_S:
         rule = f"at least `loop_wait` + 2 x `retry_timeout`, now {loop_wait + 2 * retry_timeout:g} s"
-        yield expiry(ttl, f"That must be at least {_LEAST_TTL} s, and {rule}. {_EDIT}", settings=("ttl",))
-    elif ttl == _LEAST_TTL:
+        yield expiry(ttl, f"That must be at least {_MIN_TTL_S} s, and {rule}. {_EDIT_CONFIG_ADVICE}", settings=("ttl",))
+    elif ttl == _MIN_TTL_S:
         yield expiry(ttl, "That is the least that it supports")
     else:  # which of the two applies depends on Patroni's version
-        yield expiry(_LEAST_TTL, f"Its ttl is {ttl:g} s, but current versions raise that to {_LEAST_TTL} s")
-        yield expiry(ttl, f"Current versions raise that to {_LEAST_TTL} s")
+        yield expiry(_MIN_TTL_S, f"Its ttl is {ttl:g} s, but current versions raise that to {_MIN_TTL_S} s")
+        yield expiry(ttl, f"Current versions raise that to {_MIN_TTL_S} s")
 
 
 def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
@@ -155,11 +157,11 @@ def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
         says=f"Patroni outlived PostgreSQL, and tries for up to {start_timeout:g} s to start it again",
         settings=("primary_start_timeout",) if start_timeout else (),
         after="death",
-        limit=_EDIT if start_timeout else "",
+        limit=_EDIT_CONFIG_ADVICE if start_timeout else "",
     )
 
 
-def of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
+def repmgr_waits(settings: Mapping[str, str]) -> Iterator[Wait]:
     """Yield the wait for a primary that refuses connections, from the settings of a repmgr.conf."""
     if settings.get("failover") != "automatic":
         return
@@ -176,7 +178,7 @@ def of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
     )
 
 
-def of_pgpool(shown: Mapping[str, str]) -> Iterator[Wait]:
+def pgpool_waits(shown: Mapping[str, str]) -> Iterator[Wait]:
     """Yield the wait until a health check gives up on the old primary, from the settings that PgPool shows."""
     period_s = scalars.whole_duration(shown["health_check_period"])
     retries = scalars.whole_duration(shown["health_check_max_retries"])

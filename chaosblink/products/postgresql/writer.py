@@ -32,19 +32,19 @@ from chaosblink.components import names
 from chaosblink.history import PATIENT_DIRECT, Outcome, Transfer, append_records, client_kind_of
 from chaosblink.instances import MANAGED_ENDPOINT, Service, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
-from chaosblink.products.postgresql.issuer import narrowed
+from chaosblink.products.postgresql.issuer import file_with_needed_ca
 from chaosblink.products.postgresql.libpq import (
     SERVER_MESSAGE,
     Connection,
-    PostgresqlRoute,
     connect_async,
-    cut,
-    parameters,
+    connection_parameters,
+    cut_connection,
     renew_account,
-    with_addresses,
+    with_resolved_hosts,
 )
-from chaosblink.products.postgresql.server import IDENTITY
-from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL
+from chaosblink.products.postgresql.sweeper import BELOW_WAITING_LIMIT_SQL, Sweeper, own_sweeper
 from chaosblink.recording.files import TRANSFERS
 
 STATES = {
@@ -83,12 +83,12 @@ _REASONS_BY_MESSAGE = {
 """Short names for the errors without a SQLSTATE, by libpq's words."""
 
 
-def is_certain(error: BaseException) -> bool:
+def proves_no_write(error: BaseException) -> bool:
     """Whether an error proves that the INSERT it answers was not and will not be committed."""
     return isinstance(error, psycopg.Error) and error.sqlstate in STATES
 
 
-def reason(error: BaseException) -> str:
+def short_reason(error: BaseException) -> str:
     """Return a short name: the SQLSTATE, or what libpq's message says about the connection."""
     if isinstance(error, psycopg.Error) and error.sqlstate:
         return str(error.sqlstate)
@@ -116,14 +116,14 @@ RECONNECT_APART_S = 0.1
 """The same interval as the path with new connections, so both measure an outage equally precisely."""
 
 # No key and no unique constraint: a write done twice must show as a duplicate.
-TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
+CREATE_OPS_TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
 INSERT = (
-    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} "
-    f"RETURNING host(inet_server_addr()), NULL, {IDENTITY}"
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {BELOW_WAITING_LIMIT_SQL} "
+    f"RETURNING host(inet_server_addr()), NULL, {SERVER_IDENTITY_SQL}"
 )
 """Returns the server's address, no transfer, and its identity. It inserts nothing while too many writes wait."""
 
-ACCOUNTS = """
+CREATE_ACCOUNTS_TABLE = """
 CREATE TABLE IF NOT EXISTS chaos_accounts (
   run text NOT NULL, account text NOT NULL, last text NOT NULL, balance bigint NOT NULL, PRIMARY KEY (run, account)
 )
@@ -133,7 +133,7 @@ TRANSFER_EVERY_S = 1.0
 """At this interval, an INSERT's transaction also moves 1 from account a to b, which needs no extra commit."""
 TRANSFER = f"""
 WITH room AS (
-  SELECT WHERE {HAS_ROOM}
+  SELECT WHERE {BELOW_WAITING_LIMIT_SQL}
 ), held AS (
   SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s AND EXISTS (TABLE room) FOR UPDATE SKIP LOCKED
 ), moved AS (
@@ -144,7 +144,7 @@ WITH room AS (
 )
 INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
 RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved),
-  {IDENTITY}
+  {SERVER_IDENTITY_SQL}
 """
 """An INSERT that also moves 1 between two accounts, so that a checker can see a torn or forked transaction.
 
@@ -152,12 +152,14 @@ It skips the transfer if another one has locked an account, because a measured w
 """
 
 
-def options(address: str, port: int, user: str, database: str, password_file: str) -> dict[str, Any]:
+def parameters_with_password_file(
+    address: str, port: int, user: str, database: str, password_file: str
+) -> dict[str, Any]:
     """Return connection parameters with the password from a file; OSError when it cannot be read."""
-    return parameters(address, port, user, database, secret(password_file))
+    return connection_parameters(address, port, user, database, secret(password_file))
 
 
-def cut_off(connection: Connection) -> bool:
+def is_closed_by_server(connection: Connection) -> bool:
     """Return whether the server has closed an idle connection or sent unexpected data on it.
 
     Applications' pools check this before use (HikariCP, aiohttp), so only operations in flight fail when a server dies.
@@ -194,7 +196,7 @@ class PostgresqlPath:
         names.prepare(*(host for host, _ in places))  # resolves the names ahead of the first write
         if route.sslmode and route.ca_file:
             # Only the CA that the first host needs, because libpq rereads the file for each connection.
-            self._options["sslrootcert"] = narrowed(route.ca_file, *places[0])
+            self._options["sslrootcert"] = file_with_needed_ca(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
         self._kept: Pool[Connection] = Pool(self._connect, path.connections, RECONNECT_APART_S)
         limit_for_writers = budget.of(spec, "postgresql") - budget.FIXED
@@ -207,7 +209,7 @@ class PostgresqlPath:
         while True:
             try:
                 async with await self._connect() as connection:
-                    for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
+                    for statement in (CREATE_OPS_TABLE, CREATE_ACCOUNTS_TABLE, OPEN_ACCOUNTS):
                         await connection.execute(self._sweeper.marked(self._sql(statement)), {"run": self._spec.run})
                 self._transfer_at = time.monotonic()
                 return
@@ -237,10 +239,10 @@ class PostgresqlPath:
         attempt.said = quotes.safe(_server_message(error), [self._options.get("password", "")])
         if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.are_spent:
             return "fail", "deadline-behind-unanswered-writes"
-        return judge(error, attempt, is_certain(error), reason(error))
+        return judge(error, attempt, proves_no_write(error), short_reason(error))
 
     async def _take(self) -> Connection:
-        while cut_off(connection := await self._kept.take()):
+        while is_closed_by_server(connection := await self._kept.take()):
             self._kept.drop()
             await connection.close()
         return connection
@@ -261,7 +263,7 @@ class PostgresqlPath:
         options = self._options | place
         every_ca = self._route.ca_file
         try:
-            return await self._budgets.connect(connect_async, with_addresses(options))
+            return await self._budgets.connect(connect_async, with_resolved_hosts(options))
         except psycopg.OperationalError as error:
             if renew_account(self._options, self._route.password_file, options, error):
                 return await self._dial(**place)
@@ -276,7 +278,7 @@ class PostgresqlPath:
 
         def abandon() -> None:
             self._budgets.of(connection).abandon(connection)
-            cut(connection)
+            cut_connection(connection)
             self._sweeper.wake()
 
         def warned(notice: psycopg.errors.Diagnostic) -> None:

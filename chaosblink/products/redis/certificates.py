@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED, matching_name
-from chaosblink.products.redis.description import NAMES_VARIABLE
+from chaosblink.products.redis.description import CERTIFICATE_NAMES_VARIABLE
 
 
 def tls_options() -> dict[str, Any]:
@@ -38,22 +38,24 @@ def tls_options() -> dict[str, Any]:
     return options
 
 
-def checked(for_asyncio: bool = False) -> dict[str, Any]:
+def certificate_check_options(for_asyncio: bool = False) -> dict[str, Any]:
     """Return redis-py's argument that adds our check; none without TLS, or if redis-py can check the name itself."""
     ca_file = os.environ.get(TRUSTED_CA)
     if not ca_file or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
         return {}
-    names = [name for name in os.environ.get(NAMES_VARIABLE, "").split(",") if name]
-    return {"redis_connect_func": partial(_log_in_async if for_asyncio else log_in, ca_file, names)}
+    names = [name for name in os.environ.get(CERTIFICATE_NAMES_VARIABLE, "").split(",") if name]
+    return {
+        "redis_connect_func": partial(_verify_and_log_in_async if for_asyncio else verify_and_log_in, ca_file, names)
+    }
 
 
-def log_in(ca_file: str, names: Sequence[str], link: Any) -> None:
+def verify_and_log_in(ca_file: str, names: Sequence[str], link: Any) -> None:
     """Log in if the server has one of the names, or without names, if its CA is in the file."""
     _verify_certificate(link._sock, ca_file, names)
     link.on_connect()
 
 
-async def _log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
+async def _verify_and_log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
     _verify_certificate(link._writer.get_extra_info("ssl_object"), ca_file, names)
     await link.on_connect()
 
@@ -64,7 +66,7 @@ def _verify_certificate(secured: Any, ca_file: str, names: Sequence[str]) -> Non
     if names and not matching_name(secured.getpeercert(), names):
         raise Refusal(f"certificate verify failed: mismatch, it is issued for none of {', '.join(names)}")
     if ca_file and not names:
-        trusted = _without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)
+        trusted = _pem_without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)
         chain = secured._sslobj.get_verified_chain()  # public since 3.13
         bodies = ("".join(each.public_bytes().splitlines()[1:-1]) for each in chain)  # PEM without BEGIN and END
         if not any(body in trusted for body in bodies):
@@ -72,6 +74,6 @@ def _verify_certificate(secured: Any, ca_file: str, names: Sequence[str]) -> Non
 
 
 @lru_cache(maxsize=4)
-def _without_spaces(file: str, _written_at: int) -> str:
+def _pem_without_spaces(file: str, _written_at: int) -> str:
     """Return a PEM file's text without white space. The time of its last change only renews the cache."""
     return re.sub(r"\s", "", Path(file).read_text(encoding="ascii", errors="ignore"))

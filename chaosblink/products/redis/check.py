@@ -2,7 +2,8 @@
 
 Our writers append unique ids to scratch lists, one list for each *path* (way of writing). An `Obstacle` forbids the
 run, such as a server so full that our data would evict the user's keys. A `Concern` is only a warning. During a run,
-`sample` records the servers' evictions in the round's `folder`, so that `evicted` can excuse those writes.
+`record_evictions` records the servers' evictions in the round's `folder`, so that `find_evicted_writes` can excuse
+those writes.
 """
 
 from __future__ import annotations
@@ -24,19 +25,20 @@ from chaosblink.recording.files import EVICTIONS
 Fields = dict[str, Any]
 """The fields of INFO, or of a Sentinel's entry for a master."""
 
-ROOM = 4 * 2**20
+MIN_FREE_BYTES = 4 * 2**20
 """Bytes that must be free below `maxmemory`, for the lists of an experiment and the buffers of its connections."""
-CONNECTIONS = 20
+NEEDED_CONNECTIONS = 20
 """Connections to the master that the clients may hold at once."""
 
 
-def of_server(name: str, info: Fields) -> Iterator[Concern]:
+def concerns_from_info(name: str, info: Fields) -> Iterator[Concern]:
     """Yield what a server's INFO says against a run; a replica counts too, because it may lead next."""
     if info.get("cluster_enabled"):
         yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
-    if "maxclients" in info and (free := info["maxclients"] - info["connected_clients"]) < CONNECTIONS:
-        need = f"the clients need {CONNECTIONS} and would lock your applications out"
-        step = f"on {name}, run `CONFIG SET maxclients {info['maxclients'] + 2 * CONNECTIONS}` and {how_to_save(info)}"
+    if "maxclients" in info and (free := info["maxclients"] - info["connected_clients"]) < NEEDED_CONNECTIONS:
+        need = f"the clients need {NEEDED_CONNECTIONS} and would lock your applications out"
+        enough = info["maxclients"] + 2 * NEEDED_CONNECTIONS
+        step = f"on {name}, run `CONFIG SET maxclients {enough}` and {how_to_save(info)}"
         yield Obstacle(
             f"maxclients of {name} is {info['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )
@@ -44,10 +46,10 @@ def of_server(name: str, info: Fields) -> Iterator[Concern]:
     policy = info.get("maxmemory_policy", "")
     used = info.get("used_memory", 0) - info.get("mem_not_counted_for_evict", 0)
     free = max(0, limit - used)
-    if limit and free < ROOM:
+    if limit and free < MIN_FREE_BYTES:
         effect = "make it refuse your writes (OOM)" if policy == "noeviction" else f"evict your keys ({policy})"
         full = f"{name} has {free / 2**20:.1f} MiB left below its maxmemory of {info['maxmemory_human']}"
-        yield Obstacle(f"{full}, so the scratch data could {effect}; free or add {ROOM // 2**20} MiB")
+        yield Obstacle(f"{full}, so the scratch data could {effect}; free or add {MIN_FREE_BYTES // 2**20} MiB")
     elif evicts_any_key(info) and info["role"] == "master":
         yield Concern(f"maxmemory-policy is {policy}: if Redis fills up and evicts the scratch data, loss is unknown")
 
@@ -60,7 +62,7 @@ def how_to_save(*servers: Fields) -> str:
     return "`CONFIG REWRITE`" + ("" if all(files) else " (a server without a file needs that in its start command)")
 
 
-def of_provider(info: Fields) -> Iterator[Concern]:
+def warn_of_hidden_limits(info: Fields) -> Iterator[Concern]:
     """Yield a warning for each limit that a managed service leaves out of INFO."""
     for field, what in (("maxmemory", "free memory, and whether keys are evicted"), ("maxclients", "free connections")):
         if field not in info:
@@ -72,7 +74,7 @@ def evicts_any_key(info: Fields) -> bool:
     return bool(info.get("maxmemory")) and str(info.get("maxmemory_policy")).startswith("allkeys")
 
 
-def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
+def try_writer_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
     """Try the writers' commands without an effect: `key` does not exist, and RPUSH gets no element."""
     for words in (("LRANGE", key, 0, 0), ("DEL", key), ("RPUSH", key)):
         try:
@@ -94,7 +96,7 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
             return
 
 
-def no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> str:
+def why_no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> str:
     """Return why a Sentinel could not start a failover now; empty if it could.
 
     If it refuses the question itself, that is raised only if it `must_answer`.
@@ -109,7 +111,7 @@ def no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> 
     return ""
 
 
-def sample(folder: Path, info: Fields) -> None:
+def record_evictions(folder: Path, info: Fields) -> None:
     """Record a server's count of evicted keys, if its policy may evict the suite's."""
     if evicts_any_key(info):
         fields = {name: info[name] for name in ("run_id", "evicted_keys", "maxmemory_policy", "maxmemory_human")}
@@ -117,7 +119,7 @@ def sample(folder: Path, info: Fields) -> None:
             lines.write(json.dumps(fields) + "\n")
 
 
-def evicted(folder: Path, written: list[Operation], held: set[str]) -> tuple[list[str], str]:
+def find_evicted_writes(folder: Path, written: list[Operation], held: set[str]) -> tuple[list[str], str]:
     """Return the acknowledged ids that were evicted, and a sentence with the evidence. `held` are the ids still there.
 
     Redis evicts a whole key, so an evicted list lacks its beginning, while a failover cuts out the writes around the

@@ -42,11 +42,11 @@ else:  # a `Library` is imported at first use, so that redis-py does not slow do
 
 USERNAME = Setting("a name")
 """It is not read from a Secret by default, because a Secret shared by several products may have another's user."""
-URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
+TLS_FILE_OPTIONS = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
-NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
+CERTIFICATE_NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
 """The environment variable that tells our client processes which names a server's certificate may have."""
-_NO = ("0", "f", "false", "n", "no")
+_FALSE_WORDS = ("0", "f", "false", "n", "no")
 """The values that turn a switch in redis-py's URLs off."""
 _SECONDS = Setting("seconds above 0, as in 0.5", r"(?=.*[1-9])\d{0,5}\.?\d{1,6}")
 TIMEOUTS = ("socket_timeout", "socket_connect_timeout")
@@ -111,7 +111,7 @@ class RedisEntry(Entry):
         if service.value(TLS) == "unverified":
             variables[UNVERIFIED] = "yes"
         if service.has(CERTIFIED_NAMES):
-            variables[NAMES_VARIABLE] = service.value(CERTIFIED_NAMES)
+            variables[CERTIFICATE_NAMES_VARIABLE] = service.value(CERTIFIED_NAMES)
         return variables
 
 
@@ -119,18 +119,20 @@ def _tls_settings(url: Url) -> Values:
     """Return a URL's TLS settings; ValueError for an option about security that our clients would ignore."""
     options = {name: value.lower() for name, value in url.options.items()}
     switches = ("ssl", "tls")
-    details = ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *URL_FILES)
+    details = ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *TLS_FILE_OPTIONS)
     refuse_unknown_security(options, (*switches, *details))
     is_unverified = options.get("ssl_cert_reqs", "").removeprefix("cert_") == "none"
-    uses_tls = url.scheme in ("rediss", "valkeys") or any(options.get(name, "no") not in _NO for name in switches)
+    uses_tls = url.scheme in ("rediss", "valkeys") or any(
+        options.get(name, "no") not in _FALSE_WORDS for name in switches
+    )
     if not uses_tls:
         may_be_deliberate = is_unverified or options.keys() & switches
         if options.keys() & details and not may_be_deliberate:
             raise ValueError("it has options for TLS, but does not turn TLS on; write rediss://")
         return {}
-    verifying_mode = "ca-only" if options.get("ssl_check_hostname") in _NO else "yes"
+    verifying_mode = "ca-only" if options.get("ssl_check_hostname") in _FALSE_WORDS else "yes"
     mode = "unverified" if is_unverified else verifying_mode
-    return {TLS: mode} | {name: url.options.get(option, "") for option, name in URL_FILES.items()}
+    return {TLS: mode} | {name: url.options.get(option, "") for option, name in TLS_FILE_OPTIONS.items()}
 
 
 class SentinelEntry(Entry):
@@ -145,11 +147,15 @@ class SentinelEntry(Entry):
     optional_account = ("username",)
 
 
-OT = "the OT Redis operator"
+OT_OPERATOR = "the OT Redis operator"
 # The positional arguments: the name, the selector of its pods, the labels that name a cluster, and further labels.
 INSTALLERS = (
-    Installer(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), kind="redis", ports=(6379,)),
-    Installer(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), kind="sentinel", ports=(26379,)),
+    Installer(
+        OT_OPERATOR, "redis_setup_type=replication", ("app",), ("redis_setup_type",), kind="redis", ports=(6379,)
+    ),
+    Installer(
+        OT_OPERATOR, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), kind="sentinel", ports=(26379,)
+    ),
     Installer("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
     Installer("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), default_settings={"master": "myprimary"}),
     Installer(
@@ -160,7 +166,7 @@ INSTALLERS = (
         variables={"redis": {"password": ("AUTH",)}, "sentinel": {"password": ("SENTINELAUTH",)}},
     ),
 )
-OTHER_KEYS = {"password": ("redis-password", "valkey-password", "auth")}
+OTHER_SECRET_KEYS = {"password": ("redis-password", "valkey-password", "auth")}
 
 
 def _redis_and_valkey_variables(*endings: str) -> tuple[str, ...]:
@@ -168,33 +174,33 @@ def _redis_and_valkey_variables(*endings: str) -> tuple[str, ...]:
     return tuple(f"{product}_{ending}" for product in ("REDIS", "VALKEY") for ending in endings)
 
 
-PASSWORD = _redis_and_valkey_variables("PASSWORD", "PASSWORD_FILE")
+PASSWORD_VARIABLES = _redis_and_valkey_variables("PASSWORD", "PASSWORD_FILE")
 
 
 class RedisSigns(Signs):
     """Recognizes Redis, and asks its servers."""
 
     def ask(self, door: Door) -> Told | None:
-        return survey.ask(door, "redis")
+        return survey.ask_port(door, "redis")
 
     def unsupported(self, servers: RunningServers) -> str:
-        return survey.unsupported(servers)
+        return survey.why_unsupported(servers)
 
     def members(self, servers: RunningServers) -> Members:
-        return survey.replicas(servers)
+        return survey.compare_replicas(servers)
 
 
 class SentinelSigns(RedisSigns):
     """Recognizes Sentinels, asks them, and proposes the name under which they watch the master."""
 
     def ask(self, door: Door) -> Told | None:
-        return survey.ask(door, "sentinel")
+        return survey.ask_port(door, "sentinel")
 
     def among(self, told: Told, others: Mapping[str, list[Told]]) -> Told:
-        return survey.watching(told, others.get("redis", []))
+        return survey.with_watched_master(told, others.get("redis", []))
 
     def members(self, servers: RunningServers) -> Members:
-        return survey.sentinels(servers)
+        return survey.compare_sentinels(servers)
 
     def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Propose the master's name from a variable, or else guess the installer's usual one."""
@@ -210,12 +216,12 @@ REDIS = RedisSigns(
     images="redis|valkey",
     commands=r"(redis|valkey)-server(?!.*(--|\[)sentinel)",
     variables={
-        "password": PASSWORD,
+        "password": PASSWORD_VARIABLES,
         "ca.crt": _redis_and_valkey_variables("TLS_CA_FILE", "TLS_CA_KEY", "TLS_CA_CERT"),
         "tls.crt": _redis_and_valkey_variables("TLS_CERT_FILE", "TLS_CERT"),
         "tls.key": _redis_and_valkey_variables("TLS_KEY_FILE", "TLS_CERT_KEY"),
     },
-    other_keys=OTHER_KEYS,
+    other_keys=OTHER_SECRET_KEYS,
     installers=INSTALLERS,
     loads_its_account=True,
     password_options=("--requirepass",),
@@ -225,14 +231,14 @@ SENTINEL = SentinelSigns(
     port_names=("sentinel", "sentinel-tls", "redis-sentinel", "valkey-sentinel"),
     images="(redis|valkey)-sentinel",
     commands=r"(redis-|valkey-|--)sentinel|(redis|valkey)-server.*(--|\[)sentinel",
-    variables={"password": PASSWORD, "master": ("MASTER_GROUP_NAME", "REDIS_MASTER_SET")},
-    other_keys=OTHER_KEYS,
+    variables={"password": PASSWORD_VARIABLES, "master": ("MASTER_GROUP_NAME", "REDIS_MASTER_SET")},
+    other_keys=OTHER_SECRET_KEYS,
     usually_has_no_account=True,
     password_options=("--requirepass",),
 )
 
 
-_FOR_COMMANDS = "`chaosblink conformance` gives the commands, if the servers' state makes them safe"
+_SEE_CONFORMANCE = "`chaosblink conformance` gives the commands, if the servers' state makes them safe"
 """A report is read long after its run, so it points to that command instead of printing a risky one."""
 ALLOW_COMMANDS_FIX = (
     "allow the user INFO, RPUSH, LRANGE and DEL on chaos:* on every server, and save that in their files"
@@ -252,7 +258,7 @@ class RedisAdvice(Advice):
                 "The likely cause is that the Redis master restarted without those writes before any failover, "
                 "and the replicas copied it: appendonly is no.",
                 "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
-                f"a restart with the new setting can lose all data. {_FOR_COMMANDS}.",
+                f"a restart with the new setting can lose all data. {_SEE_CONFORMANCE}.",
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield Likely(
@@ -264,7 +270,7 @@ class RedisAdvice(Advice):
         if Cause.NO_QUORUM in self.causes(failure) and not failure.lost_writes:
             yield Likely(
                 "The Sentinels had no majority for a failover.",
-                f"Start the missing ones. If they are gone for good, {_FOR_COMMANDS}.",
+                f"Start the missing ones. If they are gone for good, {_SEE_CONFORMANCE}.",
             )
 
 

@@ -23,14 +23,14 @@ from chaosblink.components.server import PATIENCE_S, Server
 from chaosblink.discovery.members import Cluster, Member, first_answer, first_set_variable, located, machines, runs_here
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis import certificates
-from chaosblink.products.redis.description import URL_FILES, RedisEntry
+from chaosblink.products.redis.description import TLS_FILE_OPTIONS, RedisEntry
 from chaosblink.products.redis.replies import sentinel_entries
 from chaosblink.system.environment import CALLERS
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
-_PASSWORDS = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
-_SENTINEL_PASSWORD = "REDIS_SENTINEL_PASSWORD"
-_PROGRAM = "(redis|valkey)-(server|sentinel)"
+_REDIS_PASSWORD_VARIABLES = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
+_SENTINEL_PASSWORD_VARIABLE = "REDIS_SENTINEL_PASSWORD"
+_PROCESS_PATTERN = "(redis|valkey)-(server|sentinel)"
 
 
 def clusters(url: Url) -> list[Cluster]:
@@ -58,7 +58,7 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
     for sentinel in answering if wants_sentinels else sentinels.instances():
         with suppress(redis.RedisError), sentinels.client(sentinel) as link:
             masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
-            records = _records_by_kind(link, masters[sentinels.service.value("master")])[servers.name]
+            records = _records_by_component(link, masters[sentinels.service.value("master")])[servers.name]
             by_id = {each["runid"]: each for each in records if "disconnected" not in each["flags"]}
             priorities = {_as_member(each): each.get("slave-priority") for each in by_id.values()}
             itself = [Member(sentinel.name)] if wants_sentinels else []
@@ -72,7 +72,7 @@ def _as_member(record: dict[str, str]) -> Member:
     return Member("", record["ip"], int(record["port"]))
 
 
-def _records_by_kind(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
+def _records_by_component(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
     """Return a Sentinel's records of one master's servers (`redis`) and of its peers (`sentinel`)."""
     replicas = sentinel_entries(link, "SENTINEL REPLICAS", master["name"])
     peers = sentinel_entries(link, "SENTINEL SENTINELS", master["name"])
@@ -82,19 +82,21 @@ def _records_by_kind(link: redis.Redis, master: dict[str, str]) -> dict[str, lis
 def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Cluster]:
     """Ask one Sentinel, and return a cluster for each master that it watches."""
     asked = Member("", host, port)
-    redis_source = first_set_variable(*_PASSWORDS) or _PASSWORDS[0]
+    redis_source = first_set_variable(*_REDIS_PASSWORD_VARIABLES) or _REDIS_PASSWORD_VARIABLES[0]
     # redis-cli would take a lone name for a password. We take it for a user, since a command line holds no password.
     if url.username and not url.password:
         from_url = from_url | {"username": url.username, "password": ""}
     secrets = {
         redis_source: url.password or CALLERS.get(redis_source, ""),
-        _SENTINEL_PASSWORD: CALLERS.get(_SENTINEL_PASSWORD, ""),
+        _SENTINEL_PASSWORD_VARIABLE: CALLERS.get(_SENTINEL_PASSWORD_VARIABLE, ""),
     }
-    link, login = _log_in(from_url, [asked], secrets, first_set_variable(_SENTINEL_PASSWORD) or redis_source)
+    link, login = _find_working_login(
+        from_url, [asked], secrets, first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_source
+    )
     with link:
         masters = _wanted_masters(link, url.path.strip("/"))
-        watched = {master["name"]: _records_by_kind(link, master) for master in masters}
-    is_here = runs_here(_PROGRAM, asked)
+        watched = {master["name"]: _records_by_component(link, master) for master in masters}
+    is_here = runs_here(_PROCESS_PATTERN, asked)
     found = []
     for name, records in watched.items():
         try:
@@ -135,10 +137,12 @@ def _redis_entry(
     login = _account_keys(from_url, source) if secrets[source] else {}
     for server in servers:
         with suppress(redis.RedisError):
-            link, login = _log_in(from_url, [server, *servers, *sentinels], secrets, source)
+            link, login = _find_working_login(from_url, [server, *servers, *sentinels], secrets, source)
             link.close()
             break
-    if files := {name: f"file:{Path(from_url[name]).absolute()}" for name in URL_FILES.values() if name in from_url}:
+    if files := {
+        name: f"file:{Path(from_url[name]).absolute()}" for name in TLS_FILE_OPTIONS.values() if name in from_url
+    }:
         login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
     return machines(servers) | ({TLS: from_url[TLS]} if TLS in from_url else {}) | login
 
@@ -155,16 +159,18 @@ def _client_options(from_url: Values, known: list[Member]) -> dict[str, Any]:
     options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
     if TLS not in from_url:
         return options
-    options |= {option: from_url[name] for option, name in URL_FILES.items() if name in from_url}
+    options |= {option: from_url[name] for option, name in TLS_FILE_OPTIONS.items() if name in from_url}
     options |= {"ssl": True, "ssl_check_hostname": False}
     if from_url[TLS] == "unverified":
         return options | {"ssl_cert_reqs": "none"}
     names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS] == "yes" else []
-    check_then_log_in = partial(certificates.log_in, from_url.get(CA, ""), names)
+    check_then_log_in = partial(certificates.verify_and_log_in, from_url.get(CA, ""), names)
     return options | {"ssl_cert_reqs": "required", "redis_connect_func": check_then_log_in}
 
 
-def _log_in(from_url: Values, known: list[Member], secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
+def _find_working_login(
+    from_url: Values, known: list[Member], secrets: Values, source: str
+) -> tuple[redis.Redis, dict[str, Any]]:
     """Return a client of the first `known` server, and the entry's keys for the account that it has accepted.
 
     Often only Redis has a password, so an anonymous login is tried too. The URL's user is that of Redis, so only the
@@ -173,7 +179,7 @@ def _log_in(from_url: Values, known: list[Member], secrets: Values, source: str)
     _, host, port = known[0]
     options = _client_options(from_url, known)
     logins = [_account_keys(from_url, source)] if secrets[source] else []
-    if source == _SENTINEL_PASSWORD and any("username" in each for each in logins):
+    if source == _SENTINEL_PASSWORD_VARIABLE and any("username" in each for each in logins):
         logins.append(_account_keys({}, source))
     anonymous: dict[str, Any] = {}
     attempts = [*logins, anonymous] if "username" in from_url else [anonymous, *logins[:1]]
@@ -186,7 +192,7 @@ def _log_in(from_url: Values, known: list[Member], secrets: Values, source: str)
             return link, login
         link.close()
     step = f"export the right one as {source}"
-    if source != _SENTINEL_PASSWORD:
+    if source != _SENTINEL_PASSWORD_VARIABLE:
         other = "that of Sentinels without this user" if "username" in from_url else "a different one of the Sentinels"
-        step += f", and {other} as {_SENTINEL_PASSWORD}"
+        step += f", and {other} as {_SENTINEL_PASSWORD_VARIABLE}"
     raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")

@@ -21,7 +21,7 @@ CODES = {
 """First word of the error reply and why the command had no effect (Redis source, `processCommand` in server.c)."""
 
 
-def code(error: BaseException) -> str:
+def error_code(error: BaseException) -> str:
     """Return the first word of an error reply; empty for other errors.
 
     The type is checked too, because redis-py turns known replies into exception types and may remove that word.
@@ -47,15 +47,15 @@ def code(error: BaseException) -> str:
     return first_word if first_word.isupper() else ""
 
 
-def is_certain(error: BaseException) -> bool:
+def proves_no_write(error: BaseException) -> bool:
     """Whether an error proves that the write did not and will not happen."""
-    return code(error) in CODES
+    return error_code(error) in CODES
 
 
-def reason(error: BaseException) -> str:
+def short_reason(error: BaseException) -> str:
     """Return a short name: the reply's first word, or what happened to the connection."""
-    if code(error):
-        return code(error)
+    if error_code(error):
+        return error_code(error)
     if isinstance(error, TimeoutError):
         return "deadline"
     text = str(error)

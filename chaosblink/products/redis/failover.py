@@ -1,9 +1,10 @@
 """Predicts which replica the Sentinels would promote now, by repeating their choice (sentinel.c in Redis).
 
-`Failover` holds the `State` of each server, which is its replies to INFO, CONFIG GET and ACL LIST, and the `View` of
-each Sentinel, which is its entries for the master and the replicas. Both are kept by the server's name. The conformance
-rules in `successor_rules.py` ask it their questions. An *entry* is a row of SENTINEL MASTERS, REPLICAS or SENTINELS.
-`servers.gaps` collects the errors of servers that could not be read; with a gap, a rule cannot pass.
+`Failover` holds the `ServerState` of each server, which is its replies to INFO, CONFIG GET and ACL LIST, and the
+`SentinelView` of each Sentinel, which is its entries for the master and the replicas. Both are kept by the server's
+name. The conformance rules in `successor_rules.py` ask it their questions. An *entry* is a row of SENTINEL MASTERS,
+REPLICAS or SENTINELS. `servers.gaps` collects the errors of servers that could not be read; with a gap, a rule cannot
+pass.
 """
 
 from __future__ import annotations
@@ -16,28 +17,28 @@ from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import Instance, authority
 from chaosblink.products.redis.check import Fields
 from chaosblink.products.redis.readings import (
-    ABORT,
-    COPYING,
-    PROMOTION,
-    Meaning,
-    Renamings,
-    State,
-    View,
+    ABORT_COMMAND,
+    PROMOTION_COMMANDS,
+    REPLICATION_COMMANDS,
+    ReadRealCommand,
+    ReadRenamedCommands,
+    SentinelView,
+    ServerState,
     read_state,
     read_views,
 )
 
-_PING_MS = 5000
-_INFO_MS = 30_000
+_MAX_PING_AGE_MS = 5000
+_MAX_INFO_AGE_MS = 30_000
 """sentinelSelectSlave skips a replica whose last reply to PING, or to INFO, is older than these."""
-_DETACHED_TIMEOUTS = 10
+_MAX_DETACHED_TIMEOUTS = 10
 """It also skips one that has been without its master for this many times `down-after-milliseconds`."""
 
 
 def is_reached(entry: Fields) -> bool:
     """Return whether a Sentinel gets answers from a server or a peer."""
     is_down = {"s_down", "disconnected"} & {*entry["flags"].split(",")}
-    return not is_down and bool(entry["runid"]) and int(entry["last-ok-ping-reply"]) <= _PING_MS
+    return not is_down and bool(entry["runid"]) and int(entry["last-ok-ping-reply"]) <= _MAX_PING_AGE_MS
 
 
 def address_of(entry: Fields) -> str:
@@ -45,10 +46,10 @@ def address_of(entry: Fields) -> str:
     return authority(entry["ip"], entry["port"])
 
 
-def admits(server: State, follower: State) -> bool:
+def accepts_replication_login(server: ServerState, follower: ServerState) -> bool:
     """Return whether a server accepts another one's `masteruser` and `masterauth`."""
     password = follower.settings["masterauth"]
-    if password and not follower.settings.get("masteruser") and _is_open(server):
+    if password and not follower.settings.get("masteruser") and _needs_no_password(server):
         return False  # AUTH without a name is an error if the default user has no password
     try:
         accepted = server.users.get(replication_user(follower), frozenset())
@@ -59,12 +60,12 @@ def admits(server: State, follower: State) -> bool:
     return bool(accepted & {"nopass", f"#{sha256(password.encode()).hexdigest()}"})
 
 
-def _is_open(server: State) -> bool:
+def _needs_no_password(server: ServerState) -> bool:
     """Return whether a server's default user needs no password."""
     return not server.settings["requirepass"] and "nopass" in server.users.get("default", ())
 
 
-def replication_user(follower: State) -> str:
+def replication_user(follower: ServerState) -> str:
     """Return the user as which a server logs in to its master."""
     return (follower.settings["masterauth"] and follower.settings.get("masteruser")) or "default"
 
@@ -94,7 +95,7 @@ class Failover:
         self.astray = {name: view.master for name, view in watching.items() if name not in self.views}
         """The master's entry of each Sentinel that watches another server instead."""
         sends_abort = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
-        self._orders = (*PROMOTION, ABORT) if sends_abort else PROMOTION
+        self._orders = (*PROMOTION_COMMANDS, ABORT_COMMAND) if sends_abort else PROMOTION_COMMANDS
         """The commands with which these Sentinels promote or redirect a server."""
 
     def name_of(self, entry: Fields) -> str:
@@ -105,24 +106,24 @@ class Failover:
         )
         return next(by_id, "") or next(by_address, address_of(entry))
 
-    def reached(self, view: View) -> dict[str, Fields]:
+    def reached(self, view: SentinelView) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders, with its entry for each.
 
         It has no entry for a replica with `replica-announced no`. That counts if a Sentinel is connected to it.
         """
-        fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
+        fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _MAX_INFO_AGE_MS]
         reachable = {self.name_of(each): each for each in fresh}
         for name, state in self.states.items():
             if state.info.get("replica_announced") == 0 and state.sentinel_users:
                 reachable[name] = {}
         return {name: each for name, each in reachable.items() if name != self.leader}
 
-    def choice(self, view: View) -> list[str]:
+    def choice(self, view: SentinelView) -> list[str]:
         """Return the replicas of which a Sentinel promotes one. Their offsets at that moment decide between them."""
         ranks = {}
         for name, entry in self.reached(view).items():
             priority, is_detached, detached_ms = self._standing(name, entry)
-            if priority and detached_ms <= _DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
+            if priority and detached_ms <= _MAX_DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
                 ranks[name] = priority, is_detached  # the lowest priority wins, and then an attached replica
         best = min(ranks.values(), default=None)
         return [name for name, rank in ranks.items() if rank == best]
@@ -149,7 +150,7 @@ class Failover:
         return any(state.replicas for other, state in self.states.items() if other not in (name, self.leader))
 
     @property
-    def candidates(self) -> dict[str, State]:
+    def candidates(self) -> dict[str, ServerState]:
         """Every replica that may be promoted, because any Sentinel may lead the failover."""
         names = sorted({name for view in self.views.values() for name in self.choice(view)})
         if unread := [name for name in names if name not in self.states]:
@@ -157,7 +158,7 @@ class Failover:
             self._servers.gaps.append(NotChecked(why, "name every replica in a platform file"))
         return {name: self.states[name] for name in names if name in self.states}
 
-    def refusals(self, server: State) -> dict[str, list[str]]:
+    def refusals(self, server: ServerState) -> dict[str, list[str]]:
         """Return the rights that each of the Sentinels' users lacks to promote or redirect a server."""
         users = sorted(server.sentinel_users) if server.restricted else []
         return {user: rights for user in users if (rights := server.denied(user, self._orders))}
@@ -169,8 +170,10 @@ class Failover:
         if renamings := self._renamings():
             [server] = (server for server in self._servers.answers if server.name == name)
             sent = {(command, renaming.get(command, command)) for command in hidden for renaming in renamings}
-            # `Meaning` asks the server which command it runs under the word that a Sentinel would send.
-            return sorted({command for command, word in sent if self._servers.read(Meaning(word), server) != command})
+            # `ReadRealCommand` asks the server which command it runs under the word that a Sentinel would send.
+            return sorted(
+                {command for command, word in sent if self._servers.read(ReadRealCommand(word), server) != command}
+            )
         if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:
             return disabled
         why = f"the Sentinels need {' and '.join(hidden)}, and only their files show whether they know the new name"
@@ -185,7 +188,7 @@ class Failover:
         renamings = []
         for sentinel in servers.component.neighbour("sentinel").instances():
             if view := self.views.get(sentinel.name):
-                renaming = servers.read(Renamings(view.own["config_file"], view.master["name"]), sentinel)
+                renaming = servers.read(ReadRenamedCommands(view.own["config_file"], view.master["name"]), sentinel)
                 if renaming is None:
                     return []
                 renamings.append(renaming)
@@ -197,16 +200,16 @@ class Failover:
         new = self.states[successor]
         return new.replicas + sum(name not in self.states or self._can_follow(name, new) for name in others)
 
-    def _can_follow(self, name: str, master: State) -> bool:
+    def _can_follow(self, name: str, master: ServerState) -> bool:
         """Return whether the Sentinels can redirect a replica to a new master, and that master lets it copy."""
         replica = self.states[name]
         with suppress(NotChecked):  # the rule about promotions reports that
             if self.misnamed(name) or self.refusals(replica):
                 return False
         return (
-            admits(master, replica)
-            and not master.hidden(COPYING)
-            and not master.denied(replication_user(replica), COPYING)
+            accepts_replication_login(master, replica)
+            and not master.hidden(REPLICATION_COMMANDS)
+            and not master.denied(replication_user(replica), REPLICATION_COMMANDS)
         )
 
 

@@ -1,8 +1,9 @@
 """Writes the fixes that Redis's conformance rules print, as commands that the user can paste.
 
 A command that is right for a healthy cluster can lose data in a sick one. So each function first looks at the servers'
-present `State`, and returns the step that must come first if the command is not safe yet. `states` are by server name.
-`servers.gaps` is not empty if a server could not be read, and `servers.unlisted` counts those we were not told of.
+present `ServerState`, and returns the step that must come first if the command is not safe yet. `states` are by server
+name. `servers.gaps` is not empty if a server could not be read, and `servers.unlisted` counts those we were not told
+of.
 """
 
 from __future__ import annotations
@@ -15,20 +16,20 @@ from dataclasses import replace
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.products.redis.check import how_to_save
 from chaosblink.products.redis.failover import Failover
-from chaosblink.products.redis.readings import State
+from chaosblink.products.redis.readings import ServerState
 
-SAVES = ("rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status")
+SAVE_STATUS_FIELDS = ("rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status")
 """The fields of INFO that say whether saving works."""
 MIN_REPLICAS, MAX_LAG = "min-replicas-to-write", "min-replicas-max-lag"
-LIMITS = ("maxmemory", "maxclients", "proto-max-bulk-len", "client-query-buffer-limit")
-RESTARTS = (
+LIMIT_SETTINGS = ("maxmemory", "maxclients", "proto-max-bulk-len", "client-query-buffer-limit")
+RESTART_ADVICE = (
     "that needs a restart: take one replica at a time, and the master only after a switchover; "
     f"writes stop while fewer than {MIN_REPLICAS} replicas follow"
 )
 """The advice for a change that cannot be made while a server runs."""
 
 
-UNFINISHED = "first let {} finish the append-only file, then ask again"
+WAIT_FOR_AOF_REWRITE = "first let {} finish the append-only file, then ask again"
 
 
 def unless_failover_pending(servers: Servers, fix: str) -> str:
@@ -48,7 +49,7 @@ def unless_failover_pending(servers: Servers, fix: str) -> str:
     return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
 
 
-def unless_data_is_wiped(servers: Servers, states: Mapping[str, State], fix: str) -> str:
+def unless_data_is_wiped(servers: Servers, states: Mapping[str, ServerState], fix: str) -> str:
     """Return a fix that lets replicas connect, unless one has more data than the master, which it would then copy."""
     if len(servers.leaders) != 1 or not (master := states.get(servers.leader.name)):
         return "first let exactly one master lead, then ask again"
@@ -65,29 +66,29 @@ def unless_data_is_wiped(servers: Servers, states: Mapping[str, State], fix: str
     return fix
 
 
-def to_set(states: Mapping[str, State], *settings: str) -> str:
+def how_to_set(states: Mapping[str, ServerState], *settings: str) -> str:
     """Return the commands that change and save settings. Redis 6 takes only one at a time."""
     if busy := [name for name, state in states.items() if state.is_rewriting]:
-        return UNFINISHED.format(", ".join(busy))
+        return WAIT_FOR_AOF_REWRITE.format(", ".join(busy))
     commands = ", ".join(f"`CONFIG SET {each}`" for each in settings)
     return f"on {', '.join(states)}, run {commands} and {how_to_save(*(state.info for state in states.values()))}"
 
 
-def to_grant(name: str, server: State, user: str, rights: list[str]) -> str:
+def how_to_grant(name: str, server: ServerState, user: str, rights: list[str]) -> str:
     """Return the commands that give a user further rights."""
     if server.is_rewriting:
-        return UNFINISHED.format(name)
-    return f"on {name}, run `ACL SETUSER {shlex.quote(user)} {' '.join(rights)}` and {users_saved(server)}"
+        return WAIT_FOR_AOF_REWRITE.format(name)
+    return f"on {name}, run `ACL SETUSER {shlex.quote(user)} {' '.join(rights)}` and {how_to_save_users(server)}"
 
 
-def users_saved(server: State) -> str:
+def how_to_save_users(server: ServerState) -> str:
     """Return the step that makes changed users outlast a restart."""
     with suppress(NotChecked):
         return "`ACL SAVE`" if server.settings.get("aclfile") else how_to_save(server.info)
     return "save that in the server's files"
 
 
-def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
+def how_to_require_a_replica(servers: Servers, states: Mapping[str, ServerState]) -> str:
     """Return how to fence a lone master. With fewer than two replicas, that stops writes now or after a failover."""
     replicas = 0
     if servers.is_healthy and not servers.gaps:  # a backup or a migration also connects as a replica
@@ -97,14 +98,14 @@ def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
     configured = int(states[servers.leader.name].settings[MIN_REPLICAS])
     wanted = max(1, min(replicas - 1, configured))  # a new master has one replica less
     return (
-        f"{to_set(states, f'{MIN_REPLICAS} {wanted}', f'{MAX_LAG} 3')}; writes then stop if too few replicas have "
+        f"{how_to_set(states, f'{MIN_REPLICAS} {wanted}', f'{MAX_LAG} 3')}; writes then stop if too few replicas have "
         "answered for 3 s, and those until then can still be lost, so put may_lose: 6s into a platform file"
     )
 
 
-def to_append(servers: Servers, states: Mapping[str, State]) -> str:
+def how_to_enable_aof(servers: Servers, states: Mapping[str, ServerState]) -> str:
     """Return how to turn the append-only file on. A server that cannot write that file refuses all writes."""
-    if any(state.info.get(name, "ok") != "ok" for state in states.values() for name in SAVES):
+    if any(state.info.get(name, "ok") != "ok" for state in states.values() for name in SAVE_STATUS_FIELDS):
         return "first repair the disk on which saving fails, then ask again"
     for server_name, state in states.items():
         if 0 < state.info.get("total_system_memory", 0) < 2 * state.info["used_memory"]:
@@ -117,7 +118,7 @@ def to_append(servers: Servers, states: Mapping[str, State]) -> str:
     )
 
 
-def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
+def how_to_align_setting(servers: Servers, states: Mapping[str, ServerState], name: str) -> str:
     """Return how to make a setting equal on all servers, without harming the master's clients.
 
     All get the master's value. For a limit, all get the highest value instead, because a lower one would hit clients
@@ -128,7 +129,7 @@ def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
     values = {server_name: state.settings[name] for server_name, state in states.items()}
     wanted = values[servers.leader.name]
     caution = ""
-    if name in LIMITS:
+    if name in LIMIT_SETTINGS:
         wanted = max(values.values(), key=int) if int(wanted) else wanted
         caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
     differing = {server_name: state for server_name, state in states.items() if values[server_name] != wanted}
@@ -139,9 +140,9 @@ def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
             )
         if name == "notify-keyspace-events" and values[server_name] and _has_listeners(state):
             return f"choose a value that also suits the subscribers of {server_name}, and give it to every server"
-    return to_set(differing, f"{name} {shlex.quote(wanted)}") + caution
+    return how_to_set(differing, f"{name} {shlex.quote(wanted)}") + caution
 
 
-def _has_listeners(server: State) -> bool:
+def _has_listeners(server: ServerState) -> bool:
     """Return whether clients subscribe to a server. One channel does not count, because the Sentinels use it."""
     return bool(server.info["pubsub_patterns"] or server.info["pubsub_channels"] > 1)

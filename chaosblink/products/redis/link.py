@@ -13,10 +13,9 @@ from __future__ import annotations
 import ssl
 import threading
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import Any
 
 from redis.asyncio import Connection as RedisConnection
 from redis.asyncio import SSLConnection
@@ -25,58 +24,11 @@ from redis.backoff import NoBackoff
 from redis.exceptions import AuthenticationError, NoPermissionError, ResponseError
 from redis.exceptions import ConnectionError as RedisConnectionError
 
-from chaosblink.clients.spec import Route, Spec
 from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
-from chaosblink.instances import MANAGED_ENDPOINT, Instance, Service
+from chaosblink.instances import MANAGED_ENDPOINT, Instance
 from chaosblink.platforms.file import rotation
 from chaosblink.products.redis import certificates
-
-
-@dataclass(frozen=True, slots=True)
-class RedisRoute(Route):
-    """How our clients reach Redis: by asking the Sentinels for the master, or through a proxy at `edge_*`."""
-
-    name: ClassVar = "redis"
-    password_file: str
-    sentinel_password_file: str = ""
-    edge_address: str = ""
-    edge_port: int = 6379
-    master: str = ""
-    """The Sentinels' name of the only set, if it is not `set-1`."""
-    wait: bool = False
-    """Whether only writes count as safe that `WAIT` has confirmed; further writers then make those."""
-    username: str = ""
-    sentinel_username: str = ""
-    """ACL users; empty for the default one."""
-    managed: bool = False
-    """Whether there are no Sentinels, and `edge_*` is the only way to the master."""
-    db: int = 0
-
-    @property
-    def is_proxied(self) -> bool:
-        """Whether applications reach the only set through `edge_*`, although it has Sentinels."""
-        return bool(self.edge_address and self.master and not self.managed)
-
-    @classmethod
-    def described(cls, spec: Spec) -> Self | None:
-        """Return the route from the platform's description; None if that has no Redis."""
-        if not (service := spec.services.get(cls.name)):
-            return None
-        sentinel = spec.services.get("sentinel", Service())
-        return cls(
-            password_file=service.files["password"],
-            sentinel_password_file=sentinel.files.get("password", ""),
-            edge_address=service.address,
-            edge_port=service.port,
-            master=sentinel.value("master"),
-            wait=spec.confirmed,
-            username=service.value("username"),
-            sentinel_username=sentinel.value("username"),
-            managed=service.has(MANAGED_ENDPOINT),
-            db=int(service.value("db", "0")),
-        )
-
 
 CommandList = tuple[tuple[str, ...], ...]
 TIMEOUT_S = 5.0
@@ -96,13 +48,13 @@ class CommandLink(Link):
         self._commands = commands
         self._fallback = fallback
         self._instance = instance
-        self._connection = connection
+        self._connection = new_connection
         """The function that makes a connection."""
         if service := known.services.get(instance.component):
             self._username = service.value("username")
             self._password = service.value("password")
             if service.has(MANAGED_ENDPOINT):
-                self._connection = endpoint_connection
+                self._connection = new_endpoint_connection
                 names.prepare(instance.address)
         else:
             self._username = ""
@@ -113,11 +65,11 @@ class CommandLink(Link):
         if secured.pop("ssl", False):
             # Make the context now, so that the first reply is not late. If that fails, `reply` reports it.
             with suppress(OSError):
-                _shared_tls_context("" if self._connection is connection else instance.address, secured)
+                shared_tls_context("" if self._connection is new_connection else instance.address, secured)
 
     async def reply(self) -> list[Any]:
         """Send the commands and return their replies; RedisError or OSError when there is no answer."""
-        if isinstance(self._link, _ToEndpoint) and self._link.has_moved():
+        if isinstance(self._link, EndpointConnection) and self._link.has_moved():
             await self.close()
         if self._link is None:
             place = (self._instance.address, self._instance.port)
@@ -125,7 +77,7 @@ class CommandLink(Link):
             self._password = await log_in(made, self._password_file)
             self._link = made
         try:
-            return [await command(self._link, *words) for words in self._commands]
+            return [await run_command(self._link, *words) for words in self._commands]
         except ResponseError as error:
             is_refused = isinstance(error, NoPermissionError) or "unknown command" in str(error)
             if not (self._fallback and is_refused):
@@ -141,27 +93,29 @@ class CommandLink(Link):
             self._link = None
 
 
-def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
+def new_connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
     options = _plain_options(address, port, password, timeout_s, username)
     secured = certificates.tls_options()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
-    link = SSLConnection(**options, **secured, **certificates.checked(for_asyncio=True))
-    link.ssl_context.context = _shared_tls_context("", secured)
+    link = SSLConnection(**options, **secured, **certificates.certificate_check_options(for_asyncio=True))
+    link.ssl_context.context = shared_tls_context("", secured)
     return link
 
 
-def endpoint_connection(
+def new_endpoint_connection(
     address: str, port: int, password: str, timeout_s: float, username: str = "", *, db: int = 0
 ) -> RedisConnection:
     """Return such a client of a managed service, whose name may move."""
     options = _plain_options(address, port, password, timeout_s, username)
     secured = certificates.tls_options()
     if not secured.pop("ssl", False):
-        return _ToEndpoint(**options, db=db)
-    link = _ToEndpointWithTls(**options, **secured, **certificates.checked(for_asyncio=True), db=db)
-    link.ssl_context.context = _shared_tls_context(address, secured)
+        return EndpointConnection(**options, db=db)
+    link = _EndpointTlsConnection(
+        **options, **secured, **certificates.certificate_check_options(for_asyncio=True), db=db
+    )
+    link.ssl_context.context = shared_tls_context(address, secured)
     return link
 
 
@@ -180,7 +134,7 @@ def _plain_options(address: str, port: int, password: str, timeout_s: float, use
     }
 
 
-class _ToEndpoint(RedisConnection):
+class EndpointConnection(RedisConnection):
     """Connects to its name's latest address. redis-py would ask the resolver for each connection."""
 
     def __init__(self, **options: Any) -> None:
@@ -199,14 +153,14 @@ class _ToEndpoint(RedisConnection):
         await super().connect_check_health(*arguments, **options)
 
 
-class _ToEndpointWithTls(_ToEndpoint, SSLConnection):
+class _EndpointTlsConnection(EndpointConnection, SSLConnection):
     """The same with TLS."""
 
 
 _making_context = threading.Lock()
 
 
-def _shared_tls_context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
+def shared_tls_context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
     """Return a shared TLS context. redis-py would load the machine's CAs for each connection, within its timeout."""
     files = filter(None, map(secured.get, ("ssl_ca_certs", "ssl_certfile")))
     with _making_context:
@@ -253,7 +207,7 @@ async def log_in(link: RedisConnection, password_file: str) -> str:
     return link.password or ""
 
 
-async def command(link: RedisConnection, *words: str) -> object:
+async def run_command(link: RedisConnection, *words: str) -> object:
     """Send one command and read its reply; RedisError or OSError when the connection or the server refuses."""
     await link.send_command(*words)
     return await link.read_response()

@@ -1,8 +1,8 @@
 """Reads from Redis and its Sentinels what their conformance rules judge. No key is touched.
 
-`read_state` fetches a server's `State`, and `read_views` a Sentinel's `View` of each master. The account may lack the
-right for a command. That matters only when a rule needs its reply: it then gets `NotChecked`, with the ACL command that
-would help.
+`read_state` fetches a server's `ServerState`, and `read_views` a Sentinel's `SentinelView` of each master. The account
+may lack the right for a command. That matters only when a rule needs its reply: it then gets `NotChecked`, with the ACL
+command that would help.
 """
 
 from __future__ import annotations
@@ -20,23 +20,23 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.products.redis.certificates import tls_options
-from chaosblink.products.redis.check import Fields, no_quorum
+from chaosblink.products.redis.check import Fields, why_no_quorum
 from chaosblink.products.redis.replies import sentinel_entries
-from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection
+from chaosblink.products.redis.server import Commands, Redis, Sentinel, connect
 
-PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
+PROMOTION_COMMANDS = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
 """The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
-ABORT = "FAILOVER ABORT"
+ABORT_COMMAND = "FAILOVER ABORT"
 """The Sentinels of Valkey 9.0.0 add it to that transaction. Later ones do so only during a FAILOVER."""
-COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
+REPLICATION_COMMANDS = ("PSYNC ? -1", "REPLCONF ACK 0")
 """What a replica sends to its master."""
-_VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
+_VOTE_REQUEST = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
 """How a Sentinel asks a peer whether the master is down, and for its vote."""
-_COMMAND_NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
+_COMMAND_NAMES = tuple(each.split()[0] for each in (*PROMOTION_COMMANDS, ABORT_COMMAND, *REPLICATION_COMMANDS))
 """The names of the commands that a failover needs."""
-_RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
+_NEEDED_RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
 """All that the rules ask. CONFIG GET shows passwords."""
-DEFAULTS = {
+FAILOVER_SETTING_DEFAULTS = {
     "appendonly": "no",
     "min-replicas-to-write": "0",
     "min-replicas-max-lag": "10",
@@ -48,7 +48,7 @@ DEFAULTS = {
 
 
 @dataclass(frozen=True, repr=False)
-class State:
+class ServerState:
     """One server's reply to each command, or its refusal. The settings hold secrets."""
 
     replies: dict[str, Any]
@@ -159,20 +159,20 @@ def server_names(component: Server) -> str:
     return ", ".join(server.name for server in component.instances())
 
 
-def _refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
+def _error_for_refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
     """Return the error that a rule gets in place of a refused command's reply."""
     if isinstance(error, redis.exceptions.NoPermissionError):
-        grant = f"on {where}, run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` and save it"
+        grant = f"on {where}, run `ACL SETUSER {shlex.quote(user or 'default')} {_NEEDED_RIGHTS}` and save it"
         return NotChecked(f"the account may not run {command}", f"if no application uses this account, {grant}")
     if str(error).startswith(("BUSY", "MASTERDOWN")):  # the server is in trouble, and no right would help
         return error
     return NotChecked(f"the server does not offer {command}", "try a real fault on a test installation")
 
 
-def read_state(servers: Redis, server: Instance) -> State:
+def read_state(servers: Redis, server: Instance) -> ServerState:
     """Return a server's state. It speaks the older protocol, because some providers have no HELLO."""
     user = servers.service.value("username")
-    state = State({})
+    state = ServerState({})
 
     def ask(questions: dict[str, tuple[str, ...]]) -> None:
         """Send each command, and store its reply under its key."""
@@ -180,9 +180,9 @@ def read_state(servers: Redis, server: Instance) -> State:
             try:
                 state.replies[key] = link.execute_command(*words)
             except redis.ResponseError as error:
-                state.replies[key] = _refusal(words[0], error, user, server_names(servers))
+                state.replies[key] = _error_for_refusal(words[0], error, user, server_names(servers))
 
-    with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
+    with connect(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
         # A refused command is stored as its error, which a rule gets only if it needs that reply.
         first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_COMMAND_NAMES))
         ask({words[0]: words for words in first})
@@ -194,23 +194,25 @@ def read_state(servers: Redis, server: Instance) -> State:
             if state.info.get("replica_announced") == 0 or state.restricted:
                 ask({"CLIENT LIST": ("CLIENT LIST",)})
             # Any restricted user may be a replica's. Those of the Sentinels also need the commands of a promotion.
-            trials = [(name, command) for name in state.restricted for command in COPYING]
+            trials = [(name, command) for name in state.restricted for command in REPLICATION_COMMANDS]
             with suppress(NotChecked):
                 sentinel_users = [name for name in state.restricted if name in state.sentinel_users]
-                trials += [(name, command) for name in sentinel_users for command in (*PROMOTION, ABORT)]
+                trials += [
+                    (name, command) for name in sentinel_users for command in (*PROMOTION_COMMANDS, ABORT_COMMAND)
+                ]
             ask({f"{name} {command}": ("ACL DRYRUN", name, *command.split()) for name, command in trials})
     return state
 
 
-def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
-    """Return the `DEFAULTS` as a server's file has them; None if that is out of reach, or includes other files."""
+def read_saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
+    """Return the failover settings as a server's file has them; None if that is unreadable, or includes others."""
     pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
     try:
         lines = _matching_lines(servers, server, file, pattern)
         saved = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
     except (PlatformError, ValueError):
         return None
-    return None if "include" in saved else DEFAULTS | saved
+    return None if "include" in saved else FAILOVER_SETTING_DEFAULTS | saved
 
 
 def _matching_lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
@@ -221,7 +223,7 @@ def _matching_lines(servers: Any, server: Instance, file: str, beginning: str) -
 
 
 @dataclass(frozen=True)
-class Renamings:
+class ReadRenamedCommands:
     """A reader for a Sentinel's `rename-command` lines, which only its file shows; None if that is unreadable."""
 
     file: str
@@ -235,7 +237,7 @@ class Renamings:
 
 
 @dataclass(frozen=True, repr=False)
-class Meaning:
+class ReadRealCommand:
     """A reader for the command that a server runs under a name, which may be a secret; empty if it knows none."""
 
     name: str
@@ -247,7 +249,7 @@ class Meaning:
 
 
 @dataclass(frozen=True)
-class View:
+class SentinelView:
     """What one Sentinel knows of one master; `master` is empty if it does not watch that."""
 
     master: Fields = field(default_factory=dict)
@@ -261,12 +263,12 @@ class View:
     """The users of its peers whose requests for votes it refuses, or why that is not known."""
 
 
-def read_views(component: Server, server: Instance) -> dict[str, View]:
+def read_views(component: Server, server: Instance) -> dict[str, SentinelView]:
     """Return a Sentinel's view of each of the platform's masters, by name."""
     sentinels: Sentinel = component.neighbour("sentinel")
     role_queries = sentinels.asks(sentinels.known).commands  # one for each master, ending in its name
     names = [words[-1] for words in role_queries] or [sentinels.service.value("master")]
-    views = dict.fromkeys(names, View())
+    views = dict.fromkeys(names, SentinelView())
     with sentinels.client(server) as link:
         try:
             own = link.info()
@@ -276,7 +278,9 @@ def read_views(component: Server, server: Instance) -> dict[str, View]:
                     name = master["name"]
                     replicas = sentinel_entries(link, "SENTINEL REPLICAS", name)
                     peers = sentinel_entries(link, "SENTINEL SENTINELS", name)
-                    views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
+                    views[name] = SentinelView(
+                        master, replicas, peers, why_no_quorum(link, name, must_answer=True), own, deaf_to
+                    )
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
             user = shlex.quote(sentinels.service.value("username") or "default")
@@ -293,12 +297,12 @@ def _users_denied_a_vote(link: redis.Redis, info: Fields, account: str, where: s
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
     try:
-        state = State({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
+        state = ServerState({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
         clients = link.execute_command("CLIENT LIST") if state.restricted else []
         named = [each for each in clients if each["name"].startswith("sentinel-")]
         peers = named or [each for each in clients if each["cmd"] in ("ping", "publish")]
         users = sorted({each["user"] for each in peers} & {*state.restricted})
-        return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTING.split()) != "OK")
+        return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTE_REQUEST.split()) != "OK")
     except redis.exceptions.NoPermissionError:
         grant = f"`ACL SETUSER {shlex.quote(account or 'default')} +acl|list +acl|dryrun +client|list`"
         how = f"if no application uses this account, on {where}, run {grant} and `SENTINEL FLUSHCONFIG`"
@@ -307,7 +311,7 @@ def _users_denied_a_vote(link: redis.Redis, info: Fields, account: str, where: s
         return NotChecked("a Sentinel does not say whether its peers may ask for votes", "that needs Redis 7")
 
 
-def behind_service(servers: Redis, entrance: Instance) -> set[str] | str:
+def read_run_ids_behind(servers: Redis, entrance: Instance) -> set[str] | str:
     """Return the run ids of the servers behind a proxy, or else its error. It may rotate, so ask once per server."""
     try:
         asked = [servers.ask(entrance, Commands((("INFO", "server"),))) for _ in servers.instances()]
@@ -318,7 +322,7 @@ def behind_service(servers: Redis, entrance: Instance) -> set[str] | str:
     return {text.partition("run_id:")[2].split()[0] for [text] in asked}
 
 
-def certificate(_servers: Server, server: Instance) -> certificate_rule.Presented | None:
+def read_certificate(_servers: Server, server: Instance) -> certificate_rule.Presented | None:
     """Return the certificate of a server or Sentinel; None without TLS."""
     if not (tls := tls_options()):
         return None

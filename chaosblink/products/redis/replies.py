@@ -44,7 +44,7 @@ def sentinel_entries(sentinel: redis.Redis, *command: str) -> list[dict[str, str
     return [each if isinstance(each, dict) else dict(zip(each[::2], each[1::2], strict=True)) for each in answers]
 
 
-def disagreement(entry: dict[str, str] | None, masters: list[Instance], others: int) -> str:
+def why_sentinel_disagrees(entry: dict[str, str] | None, masters: list[Instance], others: int) -> str:
     """Return what is wrong with a Sentinel's row of SENTINEL MASTERS; empty when nothing is.
 
     `masters` are the servers that really lead this set, and `others` is how many peers the Sentinel should know.

@@ -1,8 +1,8 @@
 """Redis's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
 
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name. A server's `State` is its
-replies to INFO, CONFIG GET and ACL LIST. `fixes` words the commands that repair a finding.
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name. A server's `ServerState`
+is its replies to INFO, CONFIG GET and ACL LIST. `fixes` words the commands that repair a finding.
 
 `servers.entry` is Redis's section of the user's platform file, in which `may_lose` accepts lost writes. An *endpoint*
 is a managed service, of which we reach only the master.
@@ -30,12 +30,19 @@ from chaosblink.components.rules import (
     rule,
 )
 from chaosblink.products.redis import fixes, sentinel_rules, successor_rules, understood
-from chaosblink.products.redis.failover import admits, replication_user
-from chaosblink.products.redis.fixes import LIMITS, MAX_LAG, MIN_REPLICAS, SAVES
-from chaosblink.products.redis.readings import COPYING, DEFAULTS, State, certificate, read_state, saved_settings
+from chaosblink.products.redis.failover import accepts_replication_login, replication_user
+from chaosblink.products.redis.fixes import LIMIT_SETTINGS, MAX_LAG, MIN_REPLICAS, SAVE_STATUS_FIELDS
+from chaosblink.products.redis.readings import (
+    FAILOVER_SETTING_DEFAULTS,
+    REPLICATION_COMMANDS,
+    ServerState,
+    read_certificate,
+    read_saved_settings,
+    read_state,
+)
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
-_PROVIDERS = "the provider decides how a master is stopped and replaced"
+_PROVIDER_DECIDES = "the provider decides how a master is stopped and replaced"
 """Why a managed service is not checked."""
 _LONGEST_LAG_S = 60
 """A master that takes writes for longer without a replica's answer counts as one that never stops."""
@@ -50,13 +57,13 @@ redirection = successor_rules.redirection
 spare_replica = successor_rules.spare_replica
 room = successor_rules.room
 service = successor_rules.service
-servers_understood = understood.of_servers
-sentinels_understood = understood.of_sentinels
+servers_understood = understood.servers_understood
+sentinels_understood = understood.sentinels_understood
 _certificate = certificate_rule(
-    "redis", _KILL, certificate, "on that server, run `CONFIG SET tls-cert-file FILE` with its present path"
+    "redis", _KILL, read_certificate, "on that server, run `CONFIG SET tls-cert-file FILE` with its present path"
 )
 _sentinel_certificate = certificate_rule(
-    "sentinel", _KILL, certificate, "restart one Sentinel at a time, while the master is up"
+    "sentinel", _KILL, read_certificate, "restart one Sentinel at a time, while the master is up"
 )
 
 
@@ -72,14 +79,14 @@ def lone_master(servers: Servers) -> Found:
     if "may_lose" in servers.entry:
         raise NotApplicable
     if servers.is_endpoint:
-        raise NotChecked(_PROVIDERS)
+        raise NotChecked(_PROVIDER_DECIDES)
     states = servers.each(read_state)
     for name in (MIN_REPLICAS, MAX_LAG):
         if unlimited := [server_name for server_name, state in states.items() if state.settings[name] == "0"]:
-            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.to_need_a_replica(servers, states))
+            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.how_to_require_a_replica(servers, states))
     if late := [name for name, state in states.items() if int(state.settings[MAX_LAG]) > _LONGEST_LAG_S]:
         why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
-        yield Finding(why, fixes.to_need_a_replica(servers, states))
+        yield Finding(why, fixes.how_to_require_a_replica(servers, states))
     all_stop = all("0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values())
     if states and all_stop and not late:
         lag = max(int(state.settings[MAX_LAG]) for state in states.values())
@@ -99,10 +106,10 @@ def lone_master(servers: Servers) -> Found:
 )
 def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
-        raise NotChecked(_PROVIDERS)
+        raise NotChecked(_PROVIDER_DECIDES)
     without_aof = {name: state for name, state in servers.each(read_state).items() if not state.info["aof_enabled"]}
     if without_aof:
-        yield Finding(f"appendonly is no on {', '.join(without_aof)}", fixes.to_append(servers, without_aof))
+        yield Finding(f"appendonly is no on {', '.join(without_aof)}", fixes.how_to_enable_aof(servers, without_aof))
 
 
 @rule(
@@ -118,7 +125,7 @@ def masterauth(servers: Servers) -> Found:
     states = servers.compared(read_state)
     for server_name, state in states.items():
         others = {name: other for name, other in states.items() if name != server_name}
-        if refusing := [name for name, other in others.items() if not admits(other, state)]:
+        if refusing := [name for name, other in others.items() if not accepts_replication_login(other, state)]:
             what = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
             is_refused_by_all = len(refusing) == len(others) and not servers.unlisted
@@ -127,17 +134,17 @@ def masterauth(servers: Servers) -> Found:
     yield from _check_replication_rights(servers, states)
 
 
-def _check_replication_rights(servers: Servers, states: dict[str, State]) -> Found:
+def _check_replication_rights(servers: Servers, states: dict[str, ServerState]) -> Found:
     """Yield why a server could not replicate from another, although the passwords fit."""
     for why in differences({name: state.settings for name, state in states.items()}, ["tls-replication"]):
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for server_name, state in states.items():
         for user in sorted({replication_user(other) for name, other in states.items() if name != server_name}):
-            if hidden := state.hidden(COPYING):  # PSYNC or REPLCONF is renamed or disabled
-                fix = f"protect it with an ACL in place of rename-command; {fixes.RESTARTS}"
+            if hidden := state.hidden(REPLICATION_COMMANDS):  # PSYNC or REPLCONF is renamed or disabled
+                fix = f"protect it with an ACL in place of rename-command; {fixes.RESTART_ADVICE}"
                 yield Finding(f"{server_name} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
-            elif rights := state.denied(user, COPYING):
-                own = f"if only replicas use it, {fixes.to_grant(server_name, state, user, rights)}"
+            elif rights := state.denied(user, REPLICATION_COMMANDS):
+                own = f"if only replicas use it, {fixes.how_to_grant(server_name, state, user, rights)}"
                 fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
                 yield Finding(
                     f"the user {user} lacks {' '.join(rights)} on {server_name}",
@@ -145,14 +152,14 @@ def _check_replication_rights(servers: Servers, states: dict[str, State]) -> Fou
                 )
 
 
-def _fix_for_masterauth(server_name: str, states: dict[str, State]) -> str:
+def _fix_for_masterauth(server_name: str, states: dict[str, ServerState]) -> str:
     """Return how to give a server the `masterauth` of another one that all accept; empty if there is none."""
     for name, model in states.items():
-        if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
+        if model.settings["masterauth"] and all(accepts_replication_login(other, model) for other in states.values()):
             settings = ["masterauth PASSWORD"]
             if replication_user(model) != replication_user(states[server_name]):
                 settings.insert(0, f"masteruser {shlex.quote(replication_user(model))}")
-            fix = fixes.to_set({server_name: states[server_name]}, *settings)
+            fix = fixes.how_to_set({server_name: states[server_name]}, *settings)
             return f"{fix}, with the masterauth of {name}"
     return ""
 
@@ -174,14 +181,14 @@ def _saved_settings(servers: Servers) -> Found:
     files = {} if runs_in_pods else {name: state.info["config_file"] for name, state in changed.items()}
     asked = [server for server in servers.answers if files.get(server.name)]
     tolerant = replace(servers, gaps=[])  # an unreadable file is only a caveat, and must not keep the rule from passing
-    saved = tolerant.each(lambda redis, server: saved_settings(redis, server, files[server.name]), asked)
+    saved = tolerant.each(lambda redis, server: read_saved_settings(redis, server, files[server.name]), asked)
     for name, state in changed.items():
         if (in_file := saved.get(name)) is None:
             yield Unexamined(f"whether the changed settings of {name} were saved")
-        elif unsaved := [key for key in DEFAULTS if state.settings.get(key, "") != in_file[key]]:
+        elif unsaved := [key for key in FAILOVER_SETTING_DEFAULTS if state.settings.get(key, "") != in_file[key]]:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
             if state.is_rewriting:
-                fix = fixes.UNFINISHED.format(name)
+                fix = fixes.WAIT_FOR_AOF_REWRITE.format(name)
             cannot_rejoin = state.info["role"] == "master" and "masterauth" in unsaved
             severity = Finding if cannot_rejoin else Risk
             yield severity(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
@@ -198,7 +205,9 @@ def _saved_settings(servers: Servers) -> Found:
 def same_settings(servers: Servers) -> Found:
     states = servers.compared(read_state)
     infos = {name: state.info | {"modules": _modules(state)} for name, state in states.items()}
-    restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {fixes.RESTARTS}")
+    restart = servers.if_healthy(
+        f"give every server the highest version or number, and all modules; {fixes.RESTART_ADVICE}"
+    )
     yield from (
         Finding(str(why), restart) for why in differences(infos, ("redis_version", "valkey_version", "modules"))
     )
@@ -208,11 +217,14 @@ def same_settings(servers: Servers) -> Found:
         yield from differences(infos, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
-    for name in (*LIMITS, "maxmemory-policy", "notify-keyspace-events"):
-        yield from (Finding(str(why), fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
+    for name in (*LIMIT_SETTINGS, "maxmemory-policy", "notify-keyspace-events"):
+        yield from (
+            Finding(str(why), fixes.how_to_align_setting(servers, states, name))
+            for why in differences(settings, [name])
+        )
 
 
-def _modules(server: State) -> str:
+def _modules(server: ServerState) -> str:
     return ",".join(sorted(str(each["name"]) for each in server.info.get("modules", ())))
 
 
@@ -234,15 +246,15 @@ def users(servers: Servers) -> Found:
             yield Finding(f"the user {user} is missing on {', '.join(lacking)}", fix)
         elif len({passwords[user] for passwords in logins.values()}) > 1:
             yield Finding(f"the passwords of the user {user} differ between the servers", fix)
-        elif len({frozenset(state.acl[user]) - _IRRELEVANT for state in states.values()}) > 1:
+        elif len({frozenset(state.acl[user]) - _IRRELEVANT_ACL_WORDS for state in states.values()}) > 1:
             yield f"the rights of the user {user} differ between the servers"
 
 
-_IRRELEVANT = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-payload", "resetchannels"}
+_IRRELEVANT_ACL_WORDS = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-payload", "resetchannels"}
 """Words of ACL LIST that do not affect applications."""
 
 
-def _fix_for_missing_login(user: str, master: str, states: dict[str, State]) -> str:
+def _fix_for_missing_login(user: str, master: str, states: dict[str, ServerState]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
     passwords = {name: value.users.get(user, frozenset()) for name, value in states.items()}
     lacking = [name for name, hashes in passwords.items() if hashes < passwords[master]]  # a proper subset
@@ -252,10 +264,10 @@ def _fix_for_missing_login(user: str, master: str, states: dict[str, State]) -> 
     if disabled := [one for one in lacking if states[one].has_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"
     if busy := [one for one in lacking if states[one].is_rewriting]:
-        return fixes.UNFINISHED.format(", ".join(busy))
+        return fixes.WAIT_FOR_AOF_REWRITE.format(", ".join(busy))
     return (
         f"unless you are withdrawing that login, on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` "
-        f"and {fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
+        f"and {fixes.how_to_save_users(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
     )
 
 
@@ -269,8 +281,10 @@ def _fix_for_missing_login(user: str, master: str, states: dict[str, State]) -> 
 )
 def saving(servers: Servers) -> Found:
     for server_name, state in servers.each(read_state).items():
-        if not state.info.keys() & SAVES:
+        if not state.info.keys() & SAVE_STATUS_FIELDS:
             raise NotChecked("INFO does not tell whether saving works")
         yield from (
-            f"{name} of {server_name} is {state.info[name]}" for name in SAVES if state.info.get(name, "ok") != "ok"
+            f"{name} of {server_name} is {state.info[name]}"
+            for name in SAVE_STATUS_FIELDS
+            if state.info.get(name, "ok") != "ok"
         )

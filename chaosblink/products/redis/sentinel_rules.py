@@ -1,7 +1,7 @@
 """The rules about the Sentinels themselves: whether they notice a dead master, and can agree on it.
 
 One Sentinel leads a failover. It needs the votes of the quorum, and of a majority of all Sentinels that it has ever
-seen, dead ones included. Each Sentinel counts for itself, so the rules judge the `View` of each one.
+seen, dead ones included. Each Sentinel counts for itself, so the rules judge the `SentinelView` of each one.
 A `Finding` means that the next failover fails, and a `Risk` that it may. Without a fix of its own, it gets its rule's.
 `servers.entry` is the Sentinels' section of the user's platform file; `back_within` is the longest outage they accept.
 """
@@ -27,13 +27,13 @@ from chaosblink.instances import Instance, instance_at
 from chaosblink.platforms.file.place_keys import MACHINES
 from chaosblink.platforms.file.platform_file import parse_seconds
 from chaosblink.products.redis.failover import is_reached
-from chaosblink.products.redis.readings import View, read_views
+from chaosblink.products.redis.readings import SentinelView, read_views
 from chaosblink.products.redis.replies import quorum_down_after_ms
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _SAFE_TIMEOUT_MS = 5000
 """The shortest `down-after-milliseconds` that a fix proposes; the examples in Redis's manual use it."""
-Views = dict[str, View]
+Views = dict[str, SentinelView]
 """What each Sentinel knows of one master, by the Sentinel's name."""
 
 
@@ -46,20 +46,20 @@ def views_by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
         yield master, {sentinel: views[master] for sentinel, views in by_sentinel.items()}
 
 
-def _sentinels_seen(view: View) -> int:
+def _sentinels_seen(view: SentinelView) -> int:
     """Return how many Sentinels this one has ever seen, including itself."""
     return len(view.peers) + 1
 
 
-def _majority(view: View) -> int:
+def _majority(view: SentinelView) -> int:
     return _sentinels_seen(view) // 2 + 1
 
 
-def _votes_needed(view: View) -> int:
+def _votes_needed(view: SentinelView) -> int:
     return max(int(view.master["quorum"]), _majority(view))
 
 
-def _votes(view: View, views: Views) -> int:
+def _votes_it_would_get(view: SentinelView, views: Views) -> int:
     """Return how many votes a Sentinel would get, including its own."""
     reached = 1 + sum(is_reached(peer) for peer in view.peers)
     abstaining = sum(_abstains(voter, candidate=view) for voter in views.values())
@@ -68,13 +68,13 @@ def _votes(view: View, views: Views) -> int:
     return min(reached, voters - abstaining)
 
 
-def _abstains(voter: View, candidate: View) -> bool:
+def _abstains(voter: SentinelView, candidate: SentinelView) -> bool:
     """Return whether a Sentinel gives no vote: it does not watch the master, is in TILT, or refuses the request."""
     refuses = voter is not candidate and bool(_refused_users(voter))
     return not voter.master or bool(voter.own["sentinel_tilt"]) or refuses
 
 
-def _refused_users(view: View) -> tuple[str, ...]:
+def _refused_users(view: SentinelView) -> tuple[str, ...]:
     """Return the users of its peers that may not ask a Sentinel for its vote, as far as we know."""
     return () if isinstance(view.deaf_to, NotChecked) else view.deaf_to
 
@@ -111,10 +111,10 @@ def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Vie
         fix = "check the master, its auth-pass and the network"
         return Finding(f"{sentinel} cannot reach the master {master}", fix)
     if view.no_quorum:  # its own answer to SENTINEL CKQUORUM
-        return Finding(view.no_quorum, _to_regain_quorum(servers, master, view, views))
+        return Finding(view.no_quorum, _how_to_regain_quorum(servers, master, view, views))
 
     # CKQUORUM counts every Sentinel that answers, also those that would abstain.
-    votes, needed = _votes(view, views), _votes_needed(view)
+    votes, needed = _votes_it_would_get(view, views), _votes_needed(view)
     if votes >= needed:
         return None
     if view.own["sentinel_tilt"]:
@@ -126,7 +126,7 @@ def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Vie
     return Finding(f"{sentinel} needs {needed} votes to replace {master}, but would get {votes}")
 
 
-def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -> str:
+def _how_to_regain_quorum(servers: Servers, master: str, view: SentinelView, views: Views) -> str:
     """Return the next step for a Sentinel without a quorum; empty if no command is both safe and enough."""
     # After a reset, a Sentinel learns of the replicas only from a live master, so every server must be in service.
     stores = [store for view in views.values() for store in (view.master, *view.replicas)]
@@ -135,7 +135,7 @@ def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -
     if not all(store["flags"] == "master" or store.get("master-link-status") == "ok" for store in stores):
         return "first let every replica follow the master, then ask again"
 
-    votes = _votes(view, views)
+    votes = _votes_it_would_get(view, views)
     name = shlex.quote(master)
     sentinels = ", ".join(views)
     if votes < len(views) + servers.unlisted:  # a live Sentinel gives no vote, which no command here changes
@@ -171,7 +171,7 @@ def placement(servers: Servers) -> Found:
             if not view.master:
                 continue
             master = instance_at(stores, view.master["ip"], int(view.master["port"]))
-            votes, needed = _votes(view, views), _votes_needed(view)
+            votes, needed = _votes_it_would_get(view, views), _votes_needed(view)
             if votes < needed:
                 continue  # `quorum` reports that
             for store in stores:
@@ -211,10 +211,10 @@ def timeout(servers: Servers) -> Found:
         waits_ms = quorum_down_after_ms([view.master for view in watching.values()])
         if waits_ms >= 1000 * limit_s:
             why = f"down-after-milliseconds is {waits_ms:.0f}, and back_within is {limit_s} s"
-            yield Finding(why, _to_notice_sooner(servers, master, watching, limit_s))
+            yield Finding(why, _how_to_notice_sooner(servers, master, watching, limit_s))
 
 
-def _to_notice_sooner(servers: Servers, master: str, views: Views, limit_s: float) -> str:
+def _how_to_notice_sooner(servers: Servers, master: str, views: Views, limit_s: float) -> str:
     """Return a command that sets the timeout to half of the limit; empty if that could cause a failover now."""
     timeout_ms = 500 * limit_s  # half of the limit, in milliseconds
     seen = [view.master for view in views.values()]

@@ -28,12 +28,12 @@ from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, Redis
 from chaosblink.products.redis.disk import RedisDisk
 from chaosblink.products.redis.replies import (
     as_role_reply,
-    disagreement,
     info_fields,
     quorum_down_after_ms,
     sentinel_entries,
+    why_sentinel_disagrees,
 )
-from chaosblink.products.redis.waits import of_sentinels
+from chaosblink.products.redis.waits import sentinel_waits
 from chaosblink.recording.readiness import Size
 
 if TYPE_CHECKING:
@@ -61,12 +61,12 @@ class Commands(Question):
         return CommandLink(self.commands, self.otherwise, self.needs, instance, known)
 
 
-_REMOVALS = re.compile(r"(?m)^cmdstat_(?:del|getdel|unlink|\w*pop\w*):calls=(\d+)")
+_REMOVAL_COUNTERS = re.compile(r"(?m)^cmdstat_(?:del|getdel|unlink|\w*pop\w*):calls=(\d+)")
 """Counts the commands that can remove a key. A queue is expected to consume up to ten times as many in a round."""
-_LASTS_MS = 2 * 3600 * 1000
+_LONG_TTL_MS = 2 * 3600 * 1000
 """Keys with a longer average time to live are expected to outlast a round."""
 ROLES = {"master": "master", "slave": "replica"}
-REPLICATION = ("INFO", "replication")
+INFO_REPLICATION = ("INFO", "replication")
 """It tells the same as ROLE, which Redis Cloud and Redis Enterprise lack."""
 
 
@@ -81,7 +81,7 @@ class _RedisOrSentinel(Server):
 
     def client_at(self, address: str, port: int) -> redis.Redis:
         """Return a client with the service's account."""
-        return connection(address, port, self.service.value("password") or None, self.service.value("username"))
+        return connect(address, port, self.service.value("password") or None, self.service.value("username"))
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
@@ -102,7 +102,7 @@ class Redis(_RedisOrSentinel):
     entry = RedisEntry
     rules_module = "chaosblink.products.redis.rules"
     disk = RedisDisk
-    question = Commands((("ROLE",),), otherwise=(REPLICATION,))
+    question = Commands((("ROLE",),), otherwise=(INFO_REPLICATION,))
     leading = "master"
     working = ("master", "replica")
     has_sets = True
@@ -136,7 +136,9 @@ class Redis(_RedisOrSentinel):
     def asks(cls, known: Known) -> Question:
         """Ask a managed service only with INFO."""
         return (
-            Commands((REPLICATION,)) if known.services.get(cls.name, Service()).has(MANAGED_ENDPOINT) else cls.question
+            Commands((INFO_REPLICATION,))
+            if known.services.get(cls.name, Service()).has(MANAGED_ENDPOINT)
+            else cls.question
         )
 
     @classmethod
@@ -150,13 +152,13 @@ class Redis(_RedisOrSentinel):
     @classmethod
     def position(cls, ask: Ask, _known: Known) -> Position:
         """Return the replication stream's id and offset. The Sentinels' greetings move it on every two seconds."""
-        [text] = ask(Commands((REPLICATION,)))
+        [text] = ask(Commands((INFO_REPLICATION,)))
         info = info_fields(text)
         return Position(int(info["master_repl_offset"]), info["master_replid"])
 
     def identified(self, instance: Instance) -> Answer:
         """Return a server's role with its run id, which is new at every start."""
-        role, text = self.ask(instance, Commands((REPLICATION, ("INFO", "server"))))
+        role, text = self.ask(instance, Commands((INFO_REPLICATION, ("INFO", "server"))))
         return replace(self.read([role], instance, self.known), identity=info_fields(text).get("run_id", ""))
 
     def size_if_leading(self, instance: Instance) -> Size | None:
@@ -165,9 +167,11 @@ class Redis(_RedisOrSentinel):
         if (info := info_fields(text))["role"] != "master":
             return None
         databases = re.findall(r"(?m)^db\d+:keys=(\d+),expires=(\d+)(?:,avg_ttl=(\d+))?", text)
-        expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LASTS_MS)
+        expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LONG_TTL_MS)
         total = sum(int(keys) for keys, _, _ in databases)
-        turnover = sum(int(expires) for _, expires, _ in databases) + 10 * sum(map(int, _REMOVALS.findall(text)))
+        turnover = sum(int(expires) for _, expires, _ in databases) + 10 * sum(
+            map(int, _REMOVAL_COUNTERS.findall(text))
+        )
         is_cache = int(info.get("maxmemory", 0)) and info.get("maxmemory_policy", "").startswith("allkeys")
         return Size(int(info["used_memory"]), total, expiring, turnover=total if is_cache else min(turnover, total))
 
@@ -219,12 +223,12 @@ class Redis(_RedisOrSentinel):
         if rejoin is None:
             raise PlatformError("min-replicas-to-write waits for the old master's return: the outage bound is unknown")
         return Bound(
-            down_after + TICKS * TICK_MS + INFO_MS + rejoin,
+            down_after + FAILOVER_TICKS * TICK_MS + INFO_PERIOD_MS + rejoin,
             f"down-after + 5 timer ticks + INFO period + (with min-replicas-to-write) {self._waits_for}",
             {
                 "down_after_ms": down_after,
                 "tick_ms": TICK_MS,
-                "info_ms": INFO_MS,
+                "info_ms": INFO_PERIOD_MS,
                 "min_replicas_to_write": replicas,
                 "rejoin_ms": rejoin,
                 "a_lost_election_adds_ms": lost_election_ms,
@@ -238,7 +242,7 @@ class Redis(_RedisOrSentinel):
         if not views or any(each.keys() != views[0].keys() for each in views):
             return []
         waited = {quorum_down_after_ms([each[name] for each in views]) for name in views[0]}
-        return of_sentinels(waited.pop(), INFO_MS) if len(waited) == 1 else []
+        return sentinel_waits(waited.pop(), INFO_PERIOD_MS) if len(waited) == 1 else []
 
     def sets(self) -> list[int]:
         """Numbers of the sets, counted from 1."""
@@ -271,7 +275,7 @@ class Redis(_RedisOrSentinel):
             raise PlatformError(f"{instance.name} did not report its settings: {type(error).__name__}") from None
 
 
-def connection(address: str, port: int, password: str | None, username: str = "", **options: Any) -> redis.Redis:
+def connect(address: str, port: int, password: str | None, username: str = "", **options: Any) -> redis.Redis:
     """Return a client with short deadlines and no retries, which would blur an outage and could write twice."""
     with passwords.login(username, password or "", (address, port), redis.AuthenticationError):
         return redis.Redis(
@@ -285,17 +289,17 @@ def connection(address: str, port: int, password: str | None, username: str = ""
             retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
             single_connection_client=True,
             **certificates.tls_options(),
-            **certificates.checked(),
+            **certificates.certificate_check_options(),
             **options,
         )
 
 
 TICK_MS = 100.0
 """Sentinel's timer at its slowest (server.hz 10)."""
-TICKS = 5
+FAILOVER_TICKS = 5
 """The ticks that a failover needs: reconnect (which sends the ping that will not be answered), subjectively down,
 objectively down and votes requested, votes counted, replica chosen and promoted."""
-INFO_MS = 1000.0
+INFO_PERIOD_MS = 1000.0
 """sentinel.c, SENTINEL_INFO_PERIOD during a failover: the promotion is seen in the next INFO and published at once."""
 
 
@@ -342,10 +346,12 @@ class Sentinel(_RedisOrSentinel):
 
     def obstacles(self, instance: Instance) -> list[str]:
         """Ask whether enough Sentinels are left for a failover."""
-        from chaosblink.products.redis.check import no_quorum  # imports the client library
+        from chaosblink.products.redis.check import why_no_quorum  # imports the client library
 
         with self.client(instance) as client:
-            return [refusal for *_, master in self.asks(self.known).commands if (refusal := no_quorum(client, master))]
+            return [
+                refusal for *_, master in self.asks(self.known).commands if (refusal := why_no_quorum(client, master))
+            ]
 
     def agreement(self, real: dict[int, list[Instance]]) -> Findings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
@@ -355,7 +361,7 @@ class Sentinel(_RedisOrSentinel):
             seen = self.masters(instance)
             for number, masters in real.items():
                 name = self.service.value("master") or f"set-{number}"
-                if why := disagreement(seen.get(name), masters, len(everyone) - 1):
+                if why := why_sentinel_disagrees(seen.get(name), masters, len(everyone) - 1):
                     troubles.append(f"{instance.name}, {name}: {why}")
         return Findings(troubles, f"{len(everyone)} Sentinels agree")
 

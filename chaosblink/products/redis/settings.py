@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.products.redis.readings import State
+from chaosblink.products.redis.readings import ServerState
 
 JUDGED = re.compile(
     "aclfile|acl-pubsub-default|requirepass|master(auth|user)|appendonly|save|stop-writes-on-bgsave-error|databases"
@@ -46,7 +46,7 @@ _HARMLESS = (
 )
 HARMLESS = re.compile("|".join(_HARMLESS))
 
-ALIKE = (
+HARMLESS_IF_EQUAL = (
     "tls-auth-clients",
     "tls-auth-clients-user",
     "tls-protocols",
@@ -56,17 +56,19 @@ ALIKE = (
 )
 """These are harmless if every server has the same value, because today's links then prove tomorrow's."""
 
-MODULES = {"rejson", "json", "search", "searchlight", "bf", "timeseries", "vectorset", "lua", "rediscompat"}
+HARMLESS_MODULES = {"rejson", "json", "search", "searchlight", "bf", "timeseries", "vectorset", "lua", "rediscompat"}
 """The modules that come with Redis or Valkey. They add types of data, and leave replication alone."""
 
-MASTERS_FIELDS = re.compile(
+UNDERSTOOD_MASTER_FIELDS = re.compile(
     "name|ip|port|runid|flags|link-.*|last-.*|[so]-down-time|info-refresh|role-reported.*|num-.*|failover-state"
     "|quorum|down-after-milliseconds|failover-timeout|parallel-syncs|config-epoch|(notification|client-reconfig)-script"
 )
 """What SENTINEL MASTERS shows that is judged, or only a statistic."""
-SENTINELS_OWN = re.compile("(resolve|announce)-hostnames|announce-(ip|port)|sentinel-(user|pass)|loglevel")
+UNDERSTOOD_SENTINEL_SETTINGS = re.compile(
+    "(resolve|announce)-hostnames|announce-(ip|port)|sentinel-(user|pass)|loglevel"
+)
 """What SENTINEL CONFIG GET shows, and whose effect is judged."""
-TIMERS = {
+DEFAULT_TIMERS_MS = {
     "info-period": 10_000,
     "ping-period": 1000,
     "ask-period": 1000,
@@ -96,7 +98,7 @@ _LONGEST_DELAY_S = 30
 """The longest `repl-diskless-sync-delay` that is harmless. A new master may take no write until it has a replica."""
 _SHORTEST_TIMEOUT_S = 5
 """The shortest `repl-timeout` that is harmless. The Sentinels' greetings keep an idle link busy only every 2 s."""
-_REPLICAS_BUFFER = 64 * 2**20
+_REPLICA_BUFFER_BYTES = 64 * 2**20
 """The bytes that a replica may be behind by default."""
 _REPLY_BYTES = 64 * 2**10
 """More than any reply that a Sentinel needs."""
@@ -107,16 +109,16 @@ def is_off(value: object) -> bool:
     return str(value).lower() in _OFF
 
 
-def doubts(server: State) -> dict[str, str]:
+def doubtful_settings(server: ServerState) -> dict[str, str]:
     """Return each setting that is neither judged nor harmless at its value, with its effect if that is known."""
     settings = {  # under one spelling, since Valkey says primary and older versions say slave
         re.sub("^primary", "master", key).replace("slave", "replica"): text for key, text in server.settings.items()
     }
-    effects = {name: _doubt(name, value, server) for name, value in settings.items()}
+    effects = {name: _effect_if_doubtful(name, value, server) for name, value in settings.items()}
     return {name: why for name, why in effects.items() if why is not None}
 
 
-def _doubt(name: str, value: str, server: State) -> str | None:
+def _effect_if_doubtful(name: str, value: str, server: ServerState) -> str | None:
     """Return None if a setting is understood. Otherwise return its possible effect, which is empty if not known."""
     if name in _HARMLESS_ONLY_AT:
         usual, why = _HARMLESS_ONLY_AT[name]
@@ -137,14 +139,16 @@ def _doubt(name: str, value: str, server: State) -> str | None:
         is_harmless = _buffers_are_large_enough(value, server)
         why = "a new master may drop its replicas or the Sentinels"
     else:
-        is_harmless = name in ALIKE or is_off(value) or bool(JUDGED.fullmatch(name) or HARMLESS.fullmatch(name))
+        is_harmless = (
+            name in HARMLESS_IF_EQUAL or is_off(value) or bool(JUDGED.fullmatch(name) or HARMLESS.fullmatch(name))
+        )
         why = ""
     return None if is_harmless else why
 
 
-def _buffers_are_large_enough(limits: str, server: State) -> bool:
+def _buffers_are_large_enough(limits: str, server: ServerState) -> bool:
     """Return whether each limit in `client-output-buffer-limit` is off, or holds what may wait in that buffer."""
-    data = min(_REPLICAS_BUFFER, server.info["used_memory_dataset"])
+    data = min(_REPLICA_BUFFER_BYTES, server.info["used_memory_dataset"])
     for kind, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):  # the class, its hard and its soft limit
         needed = max(data, _REPLY_BYTES) if kind in ("slave", "replica") else _REPLY_BYTES
         if any(0 < int(size) < needed for size in sizes):

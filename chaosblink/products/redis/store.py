@@ -38,10 +38,10 @@ from chaosblink.instances import Instance, PlatformError, Service, authority, re
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
-from chaosblink.products.redis.server import connection
-from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
+from chaosblink.products.redis.server import connect
+from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, list_key
 from chaosblink.recording.files import APPLICATIONS, HISTORY
 from chaosblink.waiting import until
 
@@ -59,7 +59,7 @@ class Redis(Store):
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
-        self._keys = [key(spec.run, path.path) for path in spec.paths if store_of(path.path) == store]
+        self._keys = [list_key(spec.run, path.path) for path in spec.paths if store_of(path.path) == store]
 
     def writer(self, path: PathSpec) -> Path:
         return (RedisReadPath if client_kind_of(path.path) == "read" else RedisPath)(self.spec, path)
@@ -135,7 +135,7 @@ class Redis(Store):
     def ids(self, instance: Instance) -> list[str]:
         with self._connect(instance) as link:
             found: list[list[str]] = [link.lrange(name, 0, -1) for name in self._keys]
-            found.append(link.lrange(key(self.run, "applications"), 0, -1))
+            found.append(link.lrange(list_key(self.run, "applications"), 0, -1))
         return [identity for ids in found for identity in ids]
 
     def _replication(self, instance: Instance) -> redis_check.Fields:
@@ -204,10 +204,10 @@ class Redis(Store):
         for server in self.servers:
             with self._connect(server) as link:
                 info = link.info()
-                yield from redis_check.of_server(server.name, info)
+                yield from redis_check.concerns_from_info(server.name, info)
                 if self._route.managed:
-                    yield from redis_check.of_provider(info)
-                yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
+                    yield from redis_check.warn_of_hidden_limits(info)
+                yield from redis_check.try_writer_commands(server.name, link, list_key(self.run, "applications"))
         for sentinel in self.spec.of("sentinel"):
             self._master_entry(sentinel)  # it raises for a wrong account or name
 
@@ -217,7 +217,7 @@ class Redis(Store):
             return
         for server in self.servers:
             with suppress(redis.RedisError), self._connect(server) as link:
-                redis_check.sample(Folder(self.spec.folder), link.info())
+                redis_check.record_evictions(Folder(self.spec.folder), link.info())
 
     def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
         """Return the acknowledged ids that are not `held` because Redis evicted them, and the evidence."""
@@ -227,7 +227,7 @@ class Redis(Store):
         folder = Folder(self.spec.folder)
         every = read_operations(folder / HISTORY) + read_operations(folder / APPLICATIONS)
         written = [op for op in every if store_of(op.path) == self.name]
-        return redis_check.evicted(folder, written, set(held))
+        return redis_check.find_evicted_writes(folder, written, set(held))
 
     def _master_entry(self, sentinel: Instance) -> redis_check.Fields:
         """Return a Sentinel's entry for the master."""
@@ -261,8 +261,8 @@ class Redis(Store):
                 self._check_proxy(replace(leader, address=host, port=port), leading)
         try:
             with self._connect(leader) as link:
-                link.rpush(key(self.run, "applications"), "check")
-                link.lrange(key(self.run, "applications"), 0, -1)
+                link.rpush(list_key(self.run, "applications"), "check")
+                link.lrange(list_key(self.run, "applications"), 0, -1)
         finally:
             self.clean(leader)
 
@@ -280,7 +280,7 @@ class Redis(Store):
 
     def clean(self, leader: Instance) -> None:
         with self._connect(leader) as link:
-            link.delete(key(self.run, "applications"), *self._keys)
+            link.delete(list_key(self.run, "applications"), *self._keys)
 
     @property
     def _route(self) -> RedisRoute:
@@ -293,11 +293,11 @@ class Redis(Store):
     def _connect(self, instance: Instance) -> redis.Redis:
         route = self._route
         own = {"db": route.db, "protocol": 2} if route.managed else {}  # some providers have no HELLO
-        return connection(instance.address, instance.port, secret(route.password_file) or None, route.username, **own)
+        return connect(instance.address, instance.port, secret(route.password_file) or None, route.username, **own)
 
     def _sentinel(self, instance: Instance) -> redis.Redis:
         password = secret(self._route.sentinel_password_file) or None
-        return connection(instance.address, instance.port, password, self._route.sentinel_username)
+        return connect(instance.address, instance.port, password, self._route.sentinel_username)
 
 
 def _server_at(address: str, port: int, name: str = "") -> Instance:
@@ -309,12 +309,12 @@ def redis_client(spec: Spec) -> Write:
     """Return a write through redis-py, to the address that follows the master of set 1."""
     route = RedisRoute.of(spec)
     address = route.edge_address.split(",")[0]
-    options = _account(route.username, route.password_file) | _timeouts(spec)
+    options = _login_options(route.username, route.password_file) | _timeout_options(spec)
     client = redis.Redis(address, route.edge_port, route.db, **options)
-    return lambda: Acknowledged("", _write(spec, client))
+    return lambda: Acknowledged("", _append_new_id(spec, client))
 
 
-class _Sentinels(Sentinel):
+class _RelocatingSentinel(Sentinel):
     """Finds Sentinels whose pods were replaced, as an application does through their DNS names."""
 
     def __init__(self, spec: Spec, **options: Any) -> None:
@@ -333,26 +333,26 @@ class _Sentinels(Sentinel):
 def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
     route = RedisRoute.of(spec)
-    asking = _account(route.sentinel_username, route.sentinel_password_file) | _timeouts(spec)
-    client = _Sentinels(spec, sentinel_kwargs=asking, **certificates.tls_options()).master_for(
-        route.master or f"set-{number}", **_account(route.username, route.password_file), **_timeouts(spec)
+    asking = _login_options(route.sentinel_username, route.sentinel_password_file) | _timeout_options(spec)
+    client = _RelocatingSentinel(spec, sentinel_kwargs=asking, **certificates.tls_options()).master_for(
+        route.master or f"set-{number}", **_login_options(route.username, route.password_file), **_timeout_options(spec)
     )
 
     def write() -> Acknowledged:
-        stored = _write(spec, client)
+        stored = _append_new_id(spec, client)
         return Acknowledged(spec.name_of("redis", *client.connection_pool.master_address), stored)
 
     return write
 
 
-def _write(spec: Spec, client: redis.Redis) -> str:
+def _append_new_id(spec: Spec, client: redis.Redis) -> str:
     """Append a new id, and return it."""
     stored = stock_id()
-    client.rpush(key(spec.run, "applications"), stored)
+    client.rpush(list_key(spec.run, "applications"), stored)
     return stored
 
 
-class _FromFile(redis.CredentialProvider):
+class _CredentialsFromFile(redis.CredentialProvider):
     """An account whose password is read for each connection. Our own writers renew that file after a rotation."""
 
     def __init__(self, username: str, password_file: str) -> None:
@@ -362,13 +362,13 @@ class _FromFile(redis.CredentialProvider):
         return (self.username, secret(self._file)) if self.username else (secret(self._file),)
 
 
-def _account(username: str, password_file: str) -> dict[str, Any]:
-    secured = certificates.tls_options() | certificates.checked()
+def _login_options(username: str, password_file: str) -> dict[str, Any]:
+    secured = certificates.tls_options() | certificates.certificate_check_options()
     if password_file and secret(password_file):
-        return {"credential_provider": _FromFile(username, password_file), **secured}
+        return {"credential_provider": _CredentialsFromFile(username, password_file), **secured}
     return {"username": username or None, "password": None, **secured}
 
 
-def _timeouts(spec: Spec) -> dict[str, Any]:
+def _timeout_options(spec: Spec) -> dict[str, Any]:
     service = spec.services.get("redis", Service())
     return {key: float(service.value(key)) for key in TIMEOUTS if service.has(key)}

@@ -31,11 +31,11 @@ from chaosblink.instances import authority
 from chaosblink.products.redis import fixes
 from chaosblink.products.redis.failover import Failover, address_of, is_reached
 from chaosblink.products.redis.fixes import MAX_LAG, MIN_REPLICAS
-from chaosblink.products.redis.readings import State, behind_service, read_state
+from chaosblink.products.redis.readings import ServerState, read_run_ids_behind, read_state
 
 _KILL = "redis-master-kill"
-_OWN_USER = "give the Sentinels a user of their own with those rights, as their auth-user"
-_TO_BE_REACHED = "check replica-announce-ip and -port, the Sentinels' auth-pass, and the network between them"
+_OWN_USER_FIX = "give the Sentinels a user of their own with those rights, as their auth-user"
+_UNREACHABLE_FIX = "check replica-announce-ip and -port, the Sentinels' auth-pass, and the network between them"
 
 
 @rule(
@@ -72,7 +72,7 @@ def candidate(servers: Servers) -> Found:
         if not failover.choice(view):
             tried = ", ".join(sorted(address_of(each) for each in view.replicas if not is_reached(each)))
             why = f"{server_name} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
-            yield Finding(why, _TO_BE_REACHED)
+            yield Finding(why, _UNREACHABLE_FIX)
     names = tuple(failover.candidates)
     for stale in names:
         if not failover.follows(stale):
@@ -82,7 +82,7 @@ def candidate(servers: Servers) -> Found:
     yield Successor(failover.leader, names)
 
 
-def _fix_for_priority(servers: Servers, replicas: dict[str, State]) -> str:
+def _fix_for_priority(servers: Servers, replicas: dict[str, ServerState]) -> str:
     """Return how to raise the replicas' priority, with a command only for those that follow this master.
 
     An operator may hold a replica back until it has the data.
@@ -90,7 +90,7 @@ def _fix_for_priority(servers: Servers, replicas: dict[str, State]) -> str:
     replication_id = servers.read(read_state, servers.leader).info["master_replid"]
     if not (own := {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}):
         return f"first let a replica follow {servers.leader.name}, then ask again"
-    fix = fixes.to_set(own, "replica-priority 100")
+    fix = fixes.how_to_set(own, "replica-priority 100")
     return fixes.unless_failover_pending(servers, f"{fix}; leave out any that must never lead")
 
 
@@ -99,7 +99,7 @@ def _fix_for_priority(servers: Servers, replicas: dict[str, State]) -> str:
     TAKEOVER,
     "The next master accepts the Sentinels' commands",
     effect="the Sentinels will try to promote it, and fail",
-    fix=_OWN_USER,
+    fix=_OWN_USER_FIX,
     experiment=_KILL,
     step=Step.PROMOTE,
 )
@@ -114,7 +114,7 @@ def promotion(servers: Servers) -> Found:
     SUCCESSOR,
     "The other servers accept the Sentinels' commands",
     effect="the Sentinels cannot make every server follow it",
-    fix=_OWN_USER,
+    fix=_OWN_USER_FIX,
     experiment=_KILL,
     step=Step.REJOIN,
 )
@@ -127,7 +127,7 @@ def redirection(servers: Servers) -> Found:
         return
     for name in sorted(failover.states.keys() - reached - {failover.leader}):
         if not failover.is_chained(name):
-            yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
+            yield Finding(f"no Sentinel reaches {name}", _UNREACHABLE_FIX)
 
 
 def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
@@ -139,7 +139,7 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
         servers.gaps.append(gap)
         return
     if disabled := [each for each in misnamed if server.is_disabled(each)]:
-        fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {fixes.RESTARTS}"
+        fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {fixes.RESTART_ADVICE}"
         why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
         yield Finding(why, servers.if_healthy(fix))
     elif misnamed:
@@ -147,7 +147,7 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
         yield Finding(f"the Sentinels need {' and '.join(misnamed)}, but lack the name that {name} uses", fix)
     else:
         for user, rights in failover.refusals(server).items():
-            grant = f"if only they use it, {fixes.to_grant(name, server, user, rights)}"
+            grant = f"if only they use it, {fixes.how_to_grant(name, server, user, rights)}"
             fix = "" if user == "default" else fixes.unless_failover_pending(servers, grant)
             yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
 
@@ -170,21 +170,21 @@ def spare_replica(servers: Servers) -> Found:
     fix = ""
     if remaining > 0 and demanding:  # never propose 0, because then nothing would stop a master that is cut off
         fix = fixes.unless_failover_pending(
-            servers, f"add a replica, or {fixes.to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
+            servers, f"add a replica, or {fixes.how_to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
         )
-    yield from (Risk(_too_few(state, remaining), fix) for state in demanding.values())
+    yield from (Risk(_too_few_replicas_text(state, remaining), fix) for state in demanding.values())
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)
         for name, state in failover.candidates.items():
             if _replicas_needed(state) and _replicas_needed(state) > (left := failover.replicas_of(name)):
-                yield Finding(_too_few(state, left), fix if left == remaining else "")
+                yield Finding(_too_few_replicas_text(state, left), fix if left == remaining else "")
 
 
-def _replicas_needed(server: State) -> int:
+def _replicas_needed(server: ServerState) -> int:
     return int(server.settings[MIN_REPLICAS]) if server.settings[MAX_LAG] != "0" else 0
 
 
-def _too_few(server: State, left: int) -> str:
+def _too_few_replicas_text(server: ServerState, left: int) -> str:
     replicas = "replica" if left == 1 else "replicas"
     return f"{MIN_REPLICAS} is {_replicas_needed(server)}, but a new master has {left} {replicas}"
 
@@ -211,14 +211,14 @@ def room(servers: Servers) -> Found:
             yield f"{name} cannot save"
 
 
-def _can_evict(server: State) -> bool:
+def _can_evict(server: ServerState) -> bool:
     """Return whether a full server can make room. A `volatile` policy evicts only keys with an expiry."""
     info = server.info
     has_expiring_keys = any(isinstance(each, dict) and each.get("expires") for each in info.values())
     return bool(info["maxmemory_policy"].startswith(("allkeys", "volatile") if has_expiring_keys else "allkeys"))
 
 
-def _refuses_writes_unless_saved(server: State) -> bool:
+def _refuses_writes_unless_saved(server: ServerState) -> bool:
     return bool(server.settings["save"]) and server.settings["stop-writes-on-bgsave-error"] == "yes"
 
 
@@ -241,7 +241,7 @@ def service(servers: Servers) -> Found:
     else:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")
     proxies = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
-    for proxy, reached in servers.each(behind_service, proxies).items():
+    for proxy, reached in servers.each(read_run_ids_behind, proxies).items():
         if isinstance(reached, str):
             yield f"the service {proxy} does not answer ({reached})"
         elif reached != {servers.read(read_state, leader).info["run_id"]}:

@@ -1,8 +1,8 @@
 """Asks Redis servers and Sentinels about themselves, for the commands that write and check a platform file.
 
-`chaosblink describe` calls `ask` with a `Door`, which is a container's port and the passwords in its environment, and
-gets the server's report as a `Told`. `chaosblink check` calls `unsupported`, `replicas` and `sentinels`; the last two
-return as `Members` where the cluster differs from the file.
+`chaosblink describe` calls `ask_port` with a `Door`, which is a container's port and the passwords in its environment,
+and gets the server's report as a `Told`. `chaosblink check` calls `why_unsupported`, `compare_replicas` and
+`compare_sentinels`; the last two return as `Members` where the cluster differs from the file.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ CLUSTER_MODE = "Redis Cluster (cluster mode) is not supported; only a master wit
 NO_PASSWORD = "it needs a password that its container does not show"
 
 
-def ask(door: Door, kind: str) -> Told | None:
+def ask_port(door: Door, kind: str) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     refusal = None
     for source, password in {"": "", **door.secrets}.items():  # first without a password
@@ -45,7 +45,7 @@ def _ask_server(link: redis.Redis) -> Told:
     info = link.info()
     if info.get("redis_mode", info.get("server_mode")) == "sentinel":
         masters: Any = link.sentinel_masters()
-        watched = {  # each master's run id and timeout in seconds, for `watching`
+        watched = {  # each master's run id and timeout in seconds, for `with_watched_master`
             name: (str(each["runid"]), ceil(int(each["down-after-milliseconds"]) / 1000))
             for name, each in masters.items()
         }
@@ -58,7 +58,7 @@ def _ask_server(link: redis.Redis) -> Told:
     return Told("redis", cluster=cluster, leads=leads, identity=str(info["run_id"]))
 
 
-def watching(sentinel: Told, servers: list[Told]) -> Told:
+def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
     """Return a Sentinel's report, completed with the name and the timeout under which it watches these servers."""
     run_ids = {report.identity for report in servers if report.identity}
     timeouts_s = {
@@ -71,7 +71,7 @@ def watching(sentinel: Told, servers: list[Told]) -> Told:
     return replace(sentinel, settings={"master": Guess(name, comment)}, waits_s=timeouts_s[name])
 
 
-def unsupported(servers: RunningServers) -> str:
+def why_unsupported(servers: RunningServers) -> str:
     """Return why the first server's mode cannot be tested."""
     with servers.client(first := servers.instances()[0]) as link:
         info = link.info()
@@ -83,7 +83,7 @@ def unsupported(servers: RunningServers) -> str:
     return ""
 
 
-def replicas(servers: RunningServers) -> Members:
+def compare_replicas(servers: RunningServers) -> Members:
     """Compare the file with the servers that the Sentinels could promote. Run ids are the same under any address."""
     sentinels = servers.neighbour("sentinel")
     listed = {}  # the servers' names by run id
@@ -110,7 +110,7 @@ def replicas(servers: RunningServers) -> Members:
     return Members(sorted(unlisted.values()), problems[:1], may_pass=True)
 
 
-def sentinels(servers: RunningServers) -> Members:
+def compare_sentinels(servers: RunningServers) -> Members:
     """Compare the file with the Sentinels that vote."""
     instances = servers.instances()
     name = servers.service.value("master")

@@ -1,8 +1,8 @@
 """The conformance rules that name each setting and state of Redis and Sentinel whose effect on a failover is unknown.
 
 The other rules predict a failover only from what they know. These two yield `NotUnderstood` for anything unusual, which
-makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. A Sentinel's `View` is
-its entries for one master, the replicas and its peers.
+makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. A Sentinel's
+`SentinelView` is its entries for one master, the replicas and its peers.
 """
 
 from __future__ import annotations
@@ -28,13 +28,17 @@ from chaosblink.instances import Instance
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.products.redis import settings
 from chaosblink.products.redis.check import Fields
-from chaosblink.products.redis.readings import State, View, read_state
+from chaosblink.products.redis.readings import SentinelView, ServerState, read_state
 from chaosblink.products.redis.sentinel_rules import Views, views_by_master
 from chaosblink.products.redis.server import Sentinel
 
 _KILL = "redis-master-kill"
-_TEXTS = {"effect": "a failover may not work", "fix": "prove a failover on a test installation", "experiment": _KILL}
-_STATES = {
+_RULE_TEXTS = {
+    "effect": "a failover may not work",
+    "fix": "prove a failover on a test installation",
+    "experiment": _KILL,
+}
+_USUAL_INFO_VALUES = {
     "master_failover_state": ("no-failover", "during a FAILOVER, it refuses the Sentinels' commands"),
     "paused_actions": ("none", "CLIENT PAUSE holds up its clients and its replication"),
     "shutdown_in_milliseconds": (None, "it is shutting down"),
@@ -46,19 +50,19 @@ _SHORTEST_MS = {
     "failover-timeout": (2000, "a failover may be aborted before the promotion is seen"),
 }
 """A master's timeouts, each with its least harmless value and the effect of a lower one."""
-_BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a Sentinel or a replica"
+_DNS_CAN_BLOCK = "if a host name vanishes with its server, each DNS lookup can block a Sentinel or a replica"
 
 
-@rule("redis-understood", TAKEOVER, "We understand every setting and state of Redis", step=Step.PROMOTE, **_TEXTS)
-def of_servers(servers: Servers) -> Found:
+@rule("redis-understood", TAKEOVER, "We understand every setting and state of Redis", step=Step.PROMOTE, **_RULE_TEXTS)
+def servers_understood(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
     states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
     for server_name, state in states.items():
         yield from _unusual_states(server_name, state.info)
     for server_name, state in states.items():
-        yield from (NotUnderstood(name, server_name, why) for name, why in settings.doubts(state).items())
-    for name in settings.ALIKE:
+        yield from (NotUnderstood(name, server_name, why) for name, why in settings.doubtful_settings(state).items())
+    for name in settings.HARMLESS_IF_EQUAL:
         if len({state.settings[name] for state in states.values() if name in state.settings}) > 1:
             yield NotUnderstood(name, why="it differs between the servers, so a new master may refuse the others")
     for leader in servers.leaders:
@@ -68,15 +72,15 @@ def of_servers(servers: Servers) -> Found:
 
 def _unusual_states(server_name: str, info: Fields) -> Found:
     """Yield the unusual states and the unknown modules in a server's INFO."""
-    for name, (usual, why) in _STATES.items():
+    for name, (usual, why) in _USUAL_INFO_VALUES.items():
         if info.get(name, usual) != usual:
             yield NotUnderstood(name, server_name, why)
     for module in (str(each["name"]) for each in info.get("modules", ())):
-        if module.lower() not in settings.MODULES:
+        if module.lower() not in settings.HARMLESS_MODULES:
             yield NotUnderstood(f"module {module}", server_name)
 
 
-def _replicas_short_of_connections(leader: State, states: dict[str, State]) -> Found:
+def _replicas_short_of_connections(leader: ServerState, states: dict[str, ServerState]) -> Found:
     """Yield each replica that could not take the master's clients besides its own."""
     for name, state in states.items():
         clients = state.info["connected_clients"] + leader.info["connected_clients"]
@@ -84,7 +88,7 @@ def _replicas_short_of_connections(leader: State, states: dict[str, State]) -> F
             yield NotUnderstood("connected_clients", name, "its own clients and the master's exceed its maxclients")
 
 
-def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
+def _read_global_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
     """Return a Sentinel's global settings and timers; None if the account may not read them.
 
     Without arguments, SENTINEL DEBUG changes nothing. Older versions lack these commands, and their settings too.
@@ -102,16 +106,28 @@ def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
     return {key.lower().replace("replica", "slave"): value for key, value in found.items() if key != "sentinel-pass"}
 
 
-@rule("sentinel-understood", TAKEOVER, "We understand every setting and state of Sentinel", step=Step.PROMOTE, **_TEXTS)
-def of_sentinels(servers: Servers) -> Found:
-    read = servers.each(_own_settings, [name for name, answer in servers.answers.items() if answer.role])
+@rule(
+    "sentinel-understood",
+    TAKEOVER,
+    "We understand every setting and state of Sentinel",
+    step=Step.PROMOTE,
+    **_RULE_TEXTS,
+)
+def sentinels_understood(servers: Servers) -> Found:
+    read = servers.each(_read_global_settings, [name for name, answer in servers.answers.items() if answer.role])
     if hidden := [name for name, values in read.items() if values is None]:
         yield Unexamined(f"resolve-hostnames and the timers of {', '.join(hidden)}, which the account may not read")
     own = {name: values for name, values in read.items() if values}
     for name, values in own.items():
-        unjudged = {key: value for key, value in values.items() if not settings.SENTINELS_OWN.fullmatch(key)}
-        in_use = {key: value for key, value in unjudged.items() if key in settings.TIMERS or not settings.is_off(value)}
-        yield from not_understood({name: in_use}, known=(), defaults=settings.TIMERS)
+        unjudged = {
+            key: value for key, value in values.items() if not settings.UNDERSTOOD_SENTINEL_SETTINGS.fullmatch(key)
+        }
+        in_use = {
+            key: value
+            for key, value in unjudged.items()
+            if key in settings.DEFAULT_TIMERS_MS or not settings.is_off(value)
+        }
+        yield from not_understood({name: in_use}, known=(), defaults=settings.DEFAULT_TIMERS_MS)
     for _, every in views_by_master(servers):
         views = {name: view for name, view in every.items() if view.master}
         for name, view in views.items():
@@ -120,11 +136,11 @@ def of_sentinels(servers: Servers) -> Found:
         yield from _dependence_on_dns(servers, views, own)
 
 
-def _unusual_in_view(view: View, watching: int) -> list[NotUnderstood]:
+def _unusual_in_view(view: SentinelView, watching: int) -> list[NotUnderstood]:
     """Return what is unusual in one Sentinel's view of a master that so many Sentinels are `watching`."""
     master = view.master
     rest = (name for name, value in master.items() if not settings.is_off(value))
-    found = [NotUnderstood(name) for name in rest if not settings.MASTERS_FIELDS.fullmatch(name)]
+    found = [NotUnderstood(name) for name in rest if not settings.UNDERSTOOD_MASTER_FIELDS.fullmatch(name)]
     flags = {flag for each in (master, *view.replicas, *view.peers) for flag in each["flags"].split(",")}
     found += [NotUnderstood(flag, why="a failover may be under way") for flag in sorted(flags - _USUAL_FLAGS)]
     found += [NotUnderstood(name, why=why) for name, (least, why) in _SHORTEST_MS.items() if int(master[name]) < least]
@@ -155,10 +171,10 @@ def _dependence_on_dns(servers: Servers, views: Views, own: dict[str, Fields]) -
     A full name has a zone whose server is expected to answer, even if only that the name is gone.
     """
     entries = [each for view in views.values() for each in (view.master, *view.replicas, *view.peers)]
-    names = sorted({each[key] for each in entries for key in ("ip", "master-host") if _is_name(each.get(key, "?"))})
+    names = sorted({each[key] for each in entries for key in ("ip", "master-host") if _needs_dns(each.get(key, "?"))})
     in_containers = any(CONTAINERS in part.written for part in servers.parts.values())
     if doubtful := [name for name in names if in_containers or not _is_fully_qualified(name)]:
-        yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_BLOCKS}")
+        yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_DNS_CAN_BLOCK}")
     elif names:
         yield Assumed(f"DNS answers at once for {', '.join(names)} when that server is gone")
     for sentinel in views:
@@ -172,7 +188,7 @@ def _is_fully_qualified(name: str) -> bool:
     return name.rstrip(".").count(".") >= 2
 
 
-def _is_name(host: str) -> bool:
+def _needs_dns(host: str) -> bool:
     """Return whether a host needs a DNS lookup. A Sentinel shows `?` for a master that it does not know yet."""
     with suppress(ValueError):
         ipaddress.ip_address(host)

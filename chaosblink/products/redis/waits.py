@@ -8,7 +8,7 @@ PING_MS = 1000.0
 """A Sentinel pings this often at most, so it counts from up to this long before or after the master's end."""
 
 
-def of_sentinels(down_after_ms: float, info_ms: float) -> list[Wait]:
+def sentinel_waits(down_after_ms: float, info_ms: float) -> list[Wait]:
     """Return the waits until a quorum misses the master, and until the Sentinels have seen the promotion."""
     ping = min(PING_MS, down_after_ms)
     says = f"Sentinel waits {down_after_ms / 1000:g} s for its master"

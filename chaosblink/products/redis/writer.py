@@ -28,8 +28,9 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import PATIENT_DIRECT, PATIENT_PLAIN, Outcome, client_kind_of
 from chaosblink.instances import Instance, reachable_address, split_hosts
-from chaosblink.products.redis.errors import code, is_certain, reason
-from chaosblink.products.redis.link import RedisRoute, command, connection, endpoint_connection, log_in
+from chaosblink.products.redis.errors import error_code, proves_no_write, short_reason
+from chaosblink.products.redis.link import log_in, new_connection, new_endpoint_connection, run_command
+from chaosblink.products.redis.route import RedisRoute
 
 ASK_EVERY_S = 0.05
 """The minimum interval between Sentinel queries for one set, so that a failing path does not overload them."""
@@ -105,10 +106,10 @@ class MasterOfSet:
     async def _question(self, sentinel: Instance) -> object:
         link = self._links.get(sentinel.name)
         if link is None:
-            link = connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S, self._username)
+            link = new_connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S, self._username)
             self._links[sentinel.name] = link
             self._password = await log_in(link, self._password_file)
-        return await command(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
+        return await run_command(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
 
     async def _forget(self, sentinel: Instance) -> None:
         """Close the link and try this Sentinel last from now on."""
@@ -125,7 +126,7 @@ class MasterOfSet:
         return self._last.index(sentinel.name) if sentinel.name in self._last else -1
 
 
-def key(run: str, path: str) -> str:
+def list_key(run: str, path: str) -> str:
     """Return the key of the list that holds the ids of one path in one run."""
     return f"chaos:{run}:{path}"
 
@@ -142,7 +143,7 @@ class RedisPath(Path):
         self._stays_open = spec.states("redis", "keeps_idle_connections")
         self._password = secret(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
-        self._key = key(spec.run, path.path)
+        self._key = list_key(spec.run, path.path)
         self._fresh = path.path.endswith("/fresh")
         self._wait = False
         """Whether each write is followed by WAIT."""
@@ -165,10 +166,10 @@ class RedisPath(Path):
         try:
             attempt.server = self._server_name(link)
             attempt.sent = True
-            await command(link, "RPUSH", self._key, attempt.id)
+            await run_command(link, "RPUSH", self._key, attempt.id)
             if self._wait:
                 attempt.step = "WAIT"
-                await command(link, "WAIT", "1", "0")  # for one replica, without a timeout
+                await run_command(link, "WAIT", "1", "0")  # for one replica, without a timeout
             is_reusable = True
         finally:
             if not is_reusable:
@@ -184,10 +185,10 @@ class RedisPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Once sent, only an error reply to the write itself proves that nothing was appended."""
-        attempt.said = quotes.safe(str(error), [self._password]) if code(error) else ""
+        attempt.said = quotes.safe(str(error), [self._password]) if error_code(error) else ""
         if attempt.step:  # RPUSH succeeded, and only WAIT failed
-            return "unknown", f"{attempt.step}:{reason(error)}"
-        return judge(error, attempt, is_certain(error), reason(error))
+            return "unknown", f"{attempt.step}:{short_reason(error)}"
+        return judge(error, attempt, proves_no_write(error), short_reason(error))
 
     async def _take(self) -> Connection:
         """Return a kept connection, but none that the server may have closed because it was idle."""
@@ -231,13 +232,17 @@ class RedisPath(Path):
     async def _who_answers(self, link: Connection) -> str:
         """Return the server behind a proxy; empty if the account, the proxy or a Redis before 6.2 does not tell."""
         with contextlib.suppress(ResponseError):
-            info = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
+            info = dict(field.split("=", 1) for field in str(await run_command(link, "CLIENT", "INFO")).split())
             return self._spec.name_of("redis", *split_hosts(info["laddr"])[0])
         return ""
 
     async def _dial(self, address: str, port: int) -> Connection:
         arguments = (address, port, self._password, self._timeout_s, self._route.username)
-        link = endpoint_connection(*arguments, db=self._route.db) if self._route.managed else connection(*arguments)
+        link = (
+            new_endpoint_connection(*arguments, db=self._route.db)
+            if self._route.managed
+            else new_connection(*arguments)
+        )
         try:
             self._password = await log_in(link, self._route.password_file)
             if self._asks_who:
@@ -270,7 +275,7 @@ def _master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | No
     )
 
 
-MEMBER_WITHIN_S = 0.3
+ASK_NEXT_SERVER_AFTER_S = 0.3
 """Time to wait for a dead, frozen, isolated or busy server before querying the other one too."""
 
 
@@ -291,7 +296,7 @@ class RedisReadPath(Path):
         self._route = RedisRoute.of(spec)
         self._password = secret(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
-        self._key = key(spec.run, f"{store}/persistent")
+        self._key = list_key(spec.run, f"{store}/persistent")
         self._links: defaultdict[tuple[str, int], list[Connection]] = defaultdict(list)
         """Idle connections by address and port, which change when a pod is replaced."""
 
@@ -314,7 +319,7 @@ class RedisReadPath(Path):
                 if waiting:
                     member = waiting.pop(0)
                     asked[asyncio.create_task(self._ask(member))] = member
-                patience = MEMBER_WITHIN_S if waiting else None
+                patience = ASK_NEXT_SERVER_AFTER_S if waiting else None
                 done, _ = await asyncio.wait(asked, timeout=patience, return_when=asyncio.FIRST_COMPLETED)
                 answers = {asked.pop(task).name: task.exception() for task in done}
                 for name, failure in answers.items():
@@ -333,13 +338,13 @@ class RedisReadPath(Path):
             with contextlib.suppress(Lost):
                 await self._read(member, self._links[member.address, member.port].pop())
                 return
-        link = connection(member.address, member.port, self._password, self._timeout_s, self._route.username)
+        link = new_connection(member.address, member.port, self._password, self._timeout_s, self._route.username)
         await self._read(member, link)
 
     async def _read(self, member: Instance, link: Connection) -> None:
         try:
             self._password = await log_in(link, self._route.password_file)
-            await command(link, "LLEN", self._key)
+            await run_command(link, "LLEN", self._key)
         except BaseException:
             await link.disconnect(nowait=True)
             raise
@@ -353,8 +358,8 @@ class RedisReadPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A read without a result has failed, because a read leaves nothing that could appear later."""
-        attempt.said = quotes.safe(str(error), [self._password]) if code(error) else ""
-        return judge(error, attempt, True, reason(error))
+        attempt.said = quotes.safe(str(error), [self._password]) if error_code(error) else ""
+        return judge(error, attempt, True, short_reason(error))
 
 
 class PatientRedis(RedisPath):

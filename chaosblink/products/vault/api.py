@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-RAFT = "sys/storage/raft/configuration"
+RAFT_PATH = "sys/storage/raft/configuration"
 """Lists every member of Raft, also the dead ones, with its cluster address."""
-HA_STATUS = "sys/ha-status"
+HA_STATUS_PATH = "sys/ha-status"
 """Lists the live members, with their addresses for clients."""
-AUTOPILOT = "sys/storage/raft/autopilot/state"
+AUTOPILOT_PATH = "sys/storage/raft/autopilot/state"
 """Says which members are healthy."""
-CONFIGURATION = "sys/config/state/sanitized"
+CONFIGURATION_PATH = "sys/config/state/sanitized"
 """Shows a server's settings without their secrets."""
 
 ADMIN_TOKEN = "admin_token"

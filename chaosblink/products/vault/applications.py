@@ -15,7 +15,8 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.components.https import Named
 from chaosblink.instances import Service, authority
-from chaosblink.products.vault.writer import VaultRoute, folder, newer_token
+from chaosblink.products.vault.route import VaultRoute
+from chaosblink.products.vault.writer import newer_token, secrets_folder
 
 _HVAC_TIMEOUT_S = 30
 """hvac's own default."""
@@ -50,7 +51,7 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
         stored = stock_id()
         try:
             # cas=0 only creates. The user's token may not be allowed to update, and the engine may have `cas_required`.
-            store(f"{folder(spec.run)}/{stored}", cas=0)
+            store(f"{secrets_folder(spec.run)}/{stored}", cas=0)
         except hvac.exceptions.Forbidden:
             if not (newer := newer_token(route, client.token)):  # the user may have rotated the token
                 raise

@@ -16,11 +16,11 @@ import httpx
 from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.instances import PlatformError
 
-KEPT_VALID_S = 900
+RENEW_BELOW_S = 900
 """A token with fewer seconds left is renewed. This outlasts the longest fault."""
 REQUESTS_A_SECOND = 40
 """About how many requests all our clients together send to the leader during a fault."""
-TRIAL_S = 2.0
+QUOTA_TRIAL_S = 2.0
 """For how long the quotas are tested."""
 
 
@@ -37,14 +37,14 @@ class Answered(PlatformError):
         super().__init__(f"{answer.request.method} {answer.url.path} got {self.status}: {self.message}")
 
 
-def accepted(answer: httpx.Response) -> httpx.Response:
+def require_success(answer: httpx.Response) -> httpx.Response:
     """Return a successful answer; `Answered` for any other."""
     if not answer.is_success:
         raise Answered(answer)
     return answer
 
 
-def advised(refusal: Answered) -> str:
+def with_remedy(refusal: Answered) -> str:
     """Return a refusal of a request for the scratch data, with a remedy if Vault's words name the cause."""
     if "invalid token" in refusal.message:
         return f"{refusal}; put a valid token into the Secret"
@@ -53,7 +53,7 @@ def advised(refusal: Answered) -> str:
     return f"{refusal}; check mount" if "no handler for route" in refusal.message else str(refusal)
 
 
-def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
+def check_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
     """Yield an obstacle unless the mount is a KV v2 engine. Its first segments may name a namespace."""
     segments = mount.split("/")
     for depth in range(len(segments)):  # we do not know how many segments are the namespace, so try each number
@@ -67,7 +67,7 @@ def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
             return
 
 
-def of_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
+def check_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
     """Yield why the token cannot outlast the run. It is renewed, because only that shows the limits of its issuer."""
     try:
         token = _look_up_token(link)
@@ -112,30 +112,30 @@ def _until_explicit_limit(token: dict[str, Any]) -> float:
     return float(token["creation_time"] + token["explicit_max_ttl"] - now)
 
 
-def renew(link: httpx.Client) -> bool:
+def renew_if_due(link: httpx.Client) -> bool:
     """Renew the token if it ends soon, and return whether it may need that again."""
     token = _look_up_token(link)
     if token["num_uses"] or not token["renewable"]:
         return False
-    if token["ttl"] < KEPT_VALID_S:
-        _renew_token(link, KEPT_VALID_S + 60)
+    if token["ttl"] < RENEW_BELOW_S:
+        _renew_token(link, RENEW_BELOW_S + 60)
     return True
 
 
 def _look_up_token(link: httpx.Client) -> dict[str, Any]:
-    return {"renewable": False} | dict(accepted(link.get("/v1/auth/token/lookup-self")).json()["data"])
+    return {"renewable": False} | dict(require_success(link.get("/v1/auth/token/lookup-self")).json()["data"])
 
 
 def _renew_token(link: httpx.Client, seconds: float) -> dict[str, Any]:
-    return dict(accepted(link.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
+    return dict(require_success(link.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
 
 
-def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
+def check_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
     """Yield an obstacle if a rate quota would refuse our clients.
 
     Only an operator may read the quotas, so we list our empty folder for a moment at the clients' rate.
     """
-    for _ in range(round(TRIAL_S * REQUESTS_A_SECOND)):
+    for _ in range(round(QUOTA_TRIAL_S * REQUESTS_A_SECOND)):
         if (answer := link.request("LIST", folder)).status_code == 429:
             remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"
             yield Obstacle(f"{Answered(answer)}; {remedy}")

@@ -74,13 +74,13 @@ class VaultSigns(Signs):
     """Recognizes Vault, asks its servers, and knows the files that its agent injects into other pods."""
 
     def ask(self, door: Door) -> Told | None:
-        return survey.ask(door)
+        return survey.ask_port(door)
 
     def unsupported(self, servers: RunningServers) -> str:
-        return survey.unsupported(servers)
+        return survey.why_unsupported(servers)
 
     def members(self, servers: RunningServers) -> Members:
-        return survey.members(servers)
+        return survey.compare_members(servers)
 
     def uses_tls(self, facts: ContainerFacts) -> bool:
         """Return whether the address for the container's own `vault` command has TLS."""

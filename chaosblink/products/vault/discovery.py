@@ -31,16 +31,16 @@ from chaosblink.discovery.members import (
 )
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.file.urls import read_source
-from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS, RAFT
+from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS_PATH, RAFT_PATH
 from chaosblink.products.vault.description import VaultEntry
 from chaosblink.products.vault.server import Vault
 from chaosblink.system.environment import CALLERS
 
 SCHEMES = VaultEntry.schemes
-_PROGRAM = r"(vault|bao|openbao)\S* server"
-_VAULT, _OPENBAO = ("VAULT",), ("BAO", "VAULT")
+_PROCESS_PATTERN = r"(vault|bao|openbao)\S* server"
+_VAULT_PREFIXES, _OPENBAO_PREFIXES = ("VAULT",), ("BAO", "VAULT")
 """The prefixes of the variables that each product's own client reads. The first one counts even if it is empty."""
-_TLS = ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")
+_TLS_VARIABLES = ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")
 
 
 def clusters(url: Url) -> list[Cluster]:
@@ -56,7 +56,7 @@ def cluster_id(servers: Vault, instance: Instance) -> str:
 def members(servers: Vault, answering: list[Instance]) -> list[Member]:
     """Return Raft's voters."""
     token = servers.service.value(ADMIN_TOKEN) or servers.service.value("token")
-    known = servers.request(answering[0], RAFT, token)["data"]["config"]["servers"]
+    known = servers.request(answering[0], RAFT_PATH, token)["data"]["config"]["servers"]
     return [Member(each["node_id"], _host_and_port(each["address"])[0]) for each in known if each["voter"]]
 
 
@@ -72,17 +72,21 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
 
     OpenBao began with version 2, and by then Vault's health page always said whether it is `enterprise`.
     """
-    if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS)):
-        return _VAULT
+    if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS_VARIABLES)):
+        return _VAULT_PREFIXES
 
     def ask_product(trusting: tuple[str, ...]) -> tuple[str, ...]:
         with _client(url, trusting) as client:
             health = _get(client, url, asked, trusting, "sys/health")
-        return _VAULT if "enterprise" in health or health["version"].startswith(("0.", "1.")) else _OPENBAO
+        return (
+            _VAULT_PREFIXES
+            if "enterprise" in health or health["version"].startswith(("0.", "1."))
+            else _OPENBAO_PREFIXES
+        )
 
     with suppress(httpx.ConnectError, PlatformError):  # only Vault's CA may fit
-        return ask_product(_OPENBAO)
-    return ask_product(_VAULT)
+        return ask_product(_OPENBAO_PREFIXES)
+    return ask_product(_VAULT_PREFIXES)
 
 
 def _client(url: Url, prefixes: tuple[str, ...]) -> httpx.Client:
@@ -114,13 +118,13 @@ def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tu
     leader = get("sys/leader")
     found = [asked]
     if leader.get("ha_enabled"):
-        status = get(HA_STATUS, token)
+        status = get(HA_STATUS_PATH, token)
         leader = leader if leader.get("leader_address") else _leader_from_ha_status(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
-        raft = get(RAFT, token) if seal.get("storage_type") == "raft" else {}
+        raft = get(RAFT_PATH, token) if seal.get("storage_type") == "raft" else {}
         found = _members(leader, raft, status)
-        is_here = runs_here(_PROGRAM, asked) or _is_local_proxy(client, url, found, seal, name or asked.host)
+        is_here = runs_here(_PROCESS_PATTERN, asked) or _is_local_proxy(client, url, found, seal, name or asked.host)
         # A single server may announce an address that we cannot reach, such as its loopback. It is the one we asked.
         is_alone = len(found) == 1 and not seen_from_here(found[0].host, asked.host, is_here)
         found = [asked._replace(name=found[0].name)] if is_alone else located(found, asked, is_here)
@@ -137,7 +141,7 @@ def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tu
 
 def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: dict[str, Any], name: str) -> bool:
     """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
-    for member in (member for member in found if seal.get("cluster_id") and runs_here(_PROGRAM, member)):
+    for member in (member for member in found if seal.get("cluster_id") and runs_here(_PROCESS_PATTERN, member)):
         page = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
         for certified in dict.fromkeys([name, member.host]):
             with suppress(httpx.HTTPError, LookupError, ValueError):
@@ -152,7 +156,7 @@ def _leader_from_ha_status(status: dict[str, Any]) -> dict[str, Any]:
         if node["active_node"]:
             return {"leader_address": node["api_address"], "leader_cluster_address": node["cluster_address"]}
     if "permission denied" in str(status.get("errors")):
-        grant = f'`path "{HA_STATUS}" {{ capabilities = ["read"] }}`'
+        grant = f'`path "{HA_STATUS_PATH}" {{ capabilities = ["read"] }}`'
         raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
     raise ConnectionError("it has no leader")
 
@@ -174,7 +178,7 @@ def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any
     elif live:
         members = [{"node_id": "", "address": authority(*address)} for address in live]
     else:
-        grant = f'`path "{RAFT if raft else HA_STATUS}" {{ capabilities = ["read"] }}`'
+        grant = f'`path "{RAFT_PATH if raft else HA_STATUS_PATH}" {{ capabilities = ["read"] }}`'
         raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
     port_offset = _host_and_port(leader["leader_address"])[1] - _host_and_port(leader["leader_cluster_address"])[1]
     announce_a_load_balancer = len(set(live.values())) < len(live)

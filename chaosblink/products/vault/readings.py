@@ -20,15 +20,15 @@ import aiohttp
 from chaosblink.components import certificate_rule
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Instance, instance_at, one_line
-from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, HA_STATUS, RAFT
+from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT_PATH, HA_STATUS_PATH, RAFT_PATH
 from chaosblink.products.vault.server import Vault, client_address
 from chaosblink.waiting import Timeout, until
 
-_RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
+_UNDER_TEN_SECONDS = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
 """One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
-_CATCHES_UP_S = 2.0
+_CATCH_UP_TIMEOUT_S = 2.0
 """Seconds for a standby to receive what the leader has applied."""
-_ECHOES_S = 7
+_HEARTBEAT_WITHIN_S = 7
 """Seconds within which a standby sends a heartbeat. It is less than the silence after which a member is lost."""
 
 
@@ -76,7 +76,7 @@ def read_health(vault: Vault, server: Instance) -> Health:
 
 
 @dataclass(frozen=True)
-class OptionalPath:
+class ReadOptionalPath:
     """A reader for a path: None if the token may not read it, and empty if the server does not offer it."""
 
     path: str
@@ -92,12 +92,12 @@ class OptionalPath:
             return {}
 
 
-def members(vault: Vault, leader: Instance) -> list[RaftMember]:
+def read_raft_followers(vault: Vault, leader: Instance) -> list[RaftMember]:
     """Return Raft's members except the leader."""
-    configured = _read_with_token(vault, leader, RAFT, '"read"')["config"]["servers"]
+    configured = _read_with_token(vault, leader, RAFT_PATH, '"read"')["config"]["servers"]
     health_by_id = {}
     with suppress(NotChecked, ValueError):  # autopilot may be turned off
-        health_by_id = _read_with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
+        health_by_id = _read_with_token(vault, leader, AUTOPILOT_PATH, '"read"')["servers"]
     others = [server for server in vault.instances() if server != leader]
     followers = []
     for member in configured:
@@ -105,7 +105,7 @@ def members(vault: Vault, leader: Instance) -> list[RaftMember]:
             continue
         listed = instance_at(others, member["node_id"]) or instance_at(vault.instances(), *client_address(member))
         health = health_by_id.get(member["node_id"], {})
-        is_lost = bool(health) and not health["healthy"] and not _RECENT.fullmatch(health["last_contact"])
+        is_lost = bool(health) and not health["healthy"] and not _UNDER_TEN_SECONDS.fullmatch(health["last_contact"])
         followers.append(
             RaftMember(
                 id=member["node_id"],
@@ -122,8 +122,8 @@ def members(vault: Vault, leader: Instance) -> list[RaftMember]:
 def _addresses_with_heartbeat(vault: Vault, leader: Instance) -> set[str]:
     """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
     with suppress(NotChecked, ValueError, KeyError):
-        nodes = _read_with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
-        since = vault.request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
+        nodes = _read_with_token(vault, leader, HA_STATUS_PATH, '"read"')["nodes"]
+        since = vault.request(leader, "sys/health")["server_time_utc"] - _HEARTBEAT_WITHIN_S
         fresh = (
             node
             for node in nodes
@@ -133,28 +133,28 @@ def _addresses_with_heartbeat(vault: Vault, leader: Instance) -> set[str]:
     return set()
 
 
-def applied(vault: Vault, server: Instance) -> int:
+def read_applied_index(vault: Vault, server: Instance) -> int:
     """Return the index in Raft's log that a server has applied."""
     position = vault.position(partial(vault.ask, server), vault.known)
     return position.offset if position else 0
 
 
-def reaches(index: int, vault: Vault, standby: Instance) -> bool:
+def receives_log_up_to(index: int, vault: Vault, standby: Instance) -> bool:
     """Return whether a standby gets Raft's log up to an index. Its heartbeats alone do not prove that."""
 
     def has_it() -> bool:
         return bool(vault.request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
 
     with suppress(Timeout):
-        return until(has_it, _CATCHES_UP_S, f"{standby.name} has the leader's log", every=0.2)
+        return until(has_it, _CATCH_UP_TIMEOUT_S, f"{standby.name} has the leader's log", every=0.2)
     return has_it()
 
 
-def audit_devices(vault: Vault, leader: Instance) -> Any:
+def read_audit_devices(vault: Vault, leader: Instance) -> Any:
     return _read_with_token(vault, leader, "sys/audit", '"read", "sudo"')
 
 
-def behind_service(vault: Vault, entrance: Instance) -> Any:
+def read_seal_or_error(vault: Vault, entrance: Instance) -> Any:
     """Return the seal of the server that an address leads to, or else the error as a text."""
     try:
         return read_seal(vault, entrance)
@@ -162,7 +162,7 @@ def behind_service(vault: Vault, entrance: Instance) -> Any:
         return one_line(error)
 
 
-def certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | None:
+def read_certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | None:
     host = vault.asks(vault.known).host
     return certificate_rule.presented(server, vault.service.ca_file, host) if host else None
 

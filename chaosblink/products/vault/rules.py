@@ -36,7 +36,7 @@ from chaosblink.discovery.members import is_tied_to
 from chaosblink.instances import authority
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood
-from chaosblink.products.vault.api import AUTOPILOT, CONFIGURATION, seal_type
+from chaosblink.products.vault.api import AUTOPILOT_PATH, CONFIGURATION_PATH, seal_type
 from chaosblink.products.vault.description import AUTO_UNSEAL_FIX
 from chaosblink.products.vault.readings import RaftMember, read_seal
 
@@ -66,18 +66,18 @@ def quorum(servers: Servers) -> Found:
         raise NotChecked(why, "try a real fault on a test installation")
     standbys = [server for server in standbys if seals.get(server.name, {}).get("cluster_id") == own.get("cluster_id")]
     try:
-        members = servers.read(readings.members, leader)
+        members = servers.read(readings.read_raft_followers, leader)
     except NotChecked:
         if len(servers.followers) + servers.unlisted == 1:  # this needs no token
             yield "one standby alone is no quorum"
         raise
-    leaders_index = servers.read(readings.applied, leader)
-    has_log = servers.each(partial(readings.reaches, leaders_index), standbys)
+    leaders_index = servers.read(readings.read_applied_index, leader)
+    has_log = servers.each(partial(readings.receives_log_up_to, leaders_index), standbys)
     if not servers.gaps:
-        yield from _election(servers, members, working={name for name in has_log if has_log[name]})
+        yield from _predict_election(servers, members, working={name for name in has_log if has_log[name]})
 
 
-def _election(servers: Servers, members: list[RaftMember], working: set[str]) -> Found:
+def _predict_election(servers: Servers, members: list[RaftMember], working: set[str]) -> Found:
     """Yield the possible successors, or why the voters that outlive the leader cannot elect one.
 
     Raft needs a majority of all voters, dead ones included. `working` are the listed standbys that have the leader's
@@ -100,7 +100,7 @@ def _election(servers: Servers, members: list[RaftMember], working: set[str]) ->
     elif surviving + sum(member.name in refused and not member.is_lost for member in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
     elif surviving + sum(not member.is_healthy for member in unnamed) >= needed:
-        grant = f'list them in a platform file, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
+        grant = f'list them in a platform file, or allow `path "{AUTOPILOT_PATH}" {{ capabilities = ["read"] }}`'
         raise NotChecked("it depends on voters that are not listed", grant)
     else:
         why = f"the leader's failure would leave {surviving} of {len(voters) + 1} voters, which is no quorum"
@@ -130,13 +130,13 @@ def _fix_for_dead_voters(servers: Servers, voters: list[RaftMember], left: int) 
     gone = [member.id for member in voters if member.is_lost and not member.name and not member.has_another_id]
     if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
         return ""
-    commands = " and ".join(_command(servers, "operator raft remove-peer", "--", each) for each in gone)
+    commands = " and ".join(_cli_command(servers, "operator raft remove-peer", "--", each) for each in gone)
     return (
         f"start {', '.join(gone)}; if gone for good, run {commands}; a removed server can rejoin only without its data"
     )
 
 
-def _command(servers: Servers, verb: str, *arguments: str) -> str:
+def _cli_command(servers: Servers, verb: str, *arguments: str) -> str:
     """Return a command that reaches this cluster's leader, whatever the caller's variables name.
 
     The command clears an agent's address, which would override `-address`. For a pod, it must run inside that pod,
@@ -192,7 +192,7 @@ def service(servers: Servers) -> Found:
         yield f"the service is the address of {leader.name} itself"
     elif proxies or not entrances:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")
-    for proxy, seal in servers.each(readings.behind_service, proxies).items():
+    for proxy, seal in servers.each(readings.read_seal_or_error, proxies).items():
         if isinstance(seal, str):
             yield f"the service {proxy} does not answer ({seal})"
         elif seal.get("cluster_id") != servers.read(read_seal, leader).get("cluster_id"):
@@ -208,7 +208,7 @@ def service(servers: Servers) -> Found:
     experiment="vault-leader-full-disk",
 )
 def audit(servers: Servers) -> Found:
-    if not (devices := servers.read(readings.audit_devices, servers.leader)):
+    if not (devices := servers.read(readings.read_audit_devices, servers.leader)):
         raise NotApplicable
     yield Present("auditing")
     if not any((device.get("options") or {}).get("file_path") in ("stdout", "discard") for device in devices.values()):
@@ -223,16 +223,16 @@ def _fix_for_single_device(servers: Servers, only: str) -> str:
     health = servers.read(readings.read_health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
     if health.is_openbao and not health.page["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
-        settings = servers.read(readings.OptionalPath(CONFIGURATION), servers.leader) or {}
+        settings = servers.read(readings.ReadOptionalPath(CONFIGURATION_PATH), servers.leader) or {}
         if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
             return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
     own = ["-local"] if health.page.get("enterprise") else []  # or else other clusters would get it too
     path = "-path=second" if only == "spare/" else "-path=spare"
-    return f"{choose}; then run {_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
+    return f"{choose}; then run {_cli_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
 
 
 # The engine applies every rule among this module's variables, in their order.
 _settings_understood = understood.understood
 _certificate = certificate_rule(
-    "vault", _KILL, readings.certificate, "send that server SIGHUP; a restart would seal it"
+    "vault", _KILL, readings.read_certificate, "send that server SIGHUP; a restart would seal it"
 )

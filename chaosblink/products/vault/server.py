@@ -23,12 +23,12 @@ from chaosblink.components.signs import Signs
 from chaosblink.components.waits import LEADER, Wait
 from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import Instance, one_line
-from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, CONFIGURATION, RAFT
+from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT_PATH, CONFIGURATION_PATH, RAFT_PATH
 from chaosblink.products.vault.description import ADVICE, SIGNS, VaultEntry
 
 HOST = "vault.blinkchamber.test"
 """The name in the servers' certificates if no description of the platform gives one."""
-_FOR_THE_LEADER = f"/v1/{RAFT}"
+_LEADER_ONLY_PATH = f"/v1/{RAFT_PATH}"
 """Only the leader answers this. Without a token, it refuses."""
 
 
@@ -99,7 +99,7 @@ class Vault(Server):
         if answer.role == "standby" and not answer.attached:
             with suppress(Exception):  # the HTTP client raises its own types
                 # Without a token, only the leader answers 403. So that status proves that the request has reached one.
-                if self.ask(instance, replace(self.asks(self.known), path=_FOR_THE_LEADER)).status == 403:
+                if self.ask(instance, replace(self.asks(self.known), path=_LEADER_ONLY_PATH)).status == 403:
                     return replace(answer, attached=True, trouble="")
         return answer
 
@@ -112,20 +112,20 @@ class Vault(Server):
             return super().replication(led)
         [leader] = led
         try:
-            state = self.request(leader, AUTOPILOT, self.admin_token(leader))["data"]
+            state = self.request(leader, AUTOPILOT_PATH, self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
             self._token = ""  # it may have expired, so log in again next time
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
         ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
-        redundancy = _voters(state, [ids.get(server.name, server.name) for server in self.instances()])
+        redundancy = _check_voters(state, [ids.get(server.name, server.name) for server in self.instances()])
         return Findings([] if redundancy.ok else [redundancy.why], redundancy.why)
 
     def waits(self) -> list[Wait]:
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
         [leader] = [server for server, answer in self.answers().items() if answer.role == self.leading]
         token = self.service.value(ADMIN_TOKEN) or self.service.value("token")
-        raft = self.request(leader, CONFIGURATION, token)["data"]["storage"].get("raft", {})
+        raft = self.request(leader, CONFIGURATION_PATH, token)["data"]["storage"].get("raft", {})
         if raft.keys() <= {"max_entry_size"}:  # older versions show nothing else
             return []
         return [raft_wait(1000 * float(raft.get("performance_multiplier") or USUAL_MULTIPLIER))]
@@ -182,7 +182,7 @@ def client_address(server: dict[str, Any]) -> tuple[str, int]:
     return named.hostname or "", (named.port or 1) - 1
 
 
-def _voters(state: dict[str, Any], expected: list[str]) -> Redundancy:
+def _check_voters(state: dict[str, Any], expected: list[str]) -> Redundancy:
     """Return whether autopilot's state has every expected server as a healthy voter."""
     voters = set(state.get("voters") or [])
     servers = state.get("servers") or {}

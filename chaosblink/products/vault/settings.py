@@ -31,12 +31,12 @@ _HARMLESS = (
     # Raft's files, and how a new server joins
     r"storage\.raft\.(path|retry_join|trailing_logs|snapshot_(threshold|interval)|autopilot_\w+_interval)",
 )
-_KNOWN = re.compile("|".join((_JUDGED, *_HARMLESS)))
-ALIKE = ("listeners", "audits", "cluster_cipher_suites", "storage.raft.max_entry_size", "disable_sealwrap")
+_UNDERSTOOD = re.compile("|".join((_JUDGED, *_HARMLESS)))
+HARMLESS_IF_EQUAL = ("listeners", "audits", "cluster_cipher_suites", "storage.raft.max_entry_size", "disable_sealwrap")
 """These are harmless if every server has the same value, because the present leader then proves them."""
 _OWN_TO_A_LISTENER = re.compile(r"(cluster_)?address|.*_file|telemetry")
 _MULTIPLIER = "storage.raft.performance_multiplier"
-_MOST_MULTIPLIER = 10
+_MAX_MULTIPLIER = 10
 """The largest value that the manual allows. An election then takes up to 30 s."""
 _EFFECTS = {
     "plugin_directory": "a new leader needs the same plug-ins in it",
@@ -47,20 +47,20 @@ _EFFECTS = {
     "cleanup_dead_servers": "a server that is down for a short while loses its vote, and may be unable to rejoin",
 }
 """What some of the other settings can do to a failover."""
-_STATUS = re.compile(
+_UNDERSTOOD_STATUS = re.compile(
     "type|initialized|sealed|t|n|progress|nonce|version|(build|commit)_date|cluster_(name|id)|recovery_seal.*"
     "|storage_type|hcp_link_.*|(performance_)?standby|server_time_utc|enterprise|license|last_wal|.*_ms"
     "|ha_connection_healthy|replication_(dr|performance)_mode"
 )
 """What `sys/seal-status` and `sys/health` show that is judged, or only a statistic."""
-_AUTOPILOT = re.compile(
+_UNDERSTOOD_AUTOPILOT = re.compile(
     "(dead_server_)?last_contact_threshold|max_trailing_logs|min_quorum|server_stabilization_time"
     "|disable_upgrade_migration"
 )
 """These decide when a server gets its vote, which `vault-quorum` counts."""
 
 
-def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+def flatten(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     """Return nested settings under names such as `storage.raft.path`.
 
     Listeners lose their addresses and files, which differ between servers, so that the rest can be compared.
@@ -68,26 +68,28 @@ def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     flattened: dict[str, Any] = {}
     for name, value in settings.items():
         if isinstance(value, dict):
-            flattened |= flat(value, f"{prefix}{name}.")
+            flattened |= flatten(value, f"{prefix}{name}.")
         elif name == "listeners":
-            flattened[name] = [_shared(each["config"] or {}) for each in value or () if each["type"] == "tcp"]
+            flattened[name] = [
+                _without_per_server_keys(each["config"] or {}) for each in value or () if each["type"] == "tcp"
+            ]
         else:
             flattened[prefix + name] = value
     return flattened
 
 
-def _shared(listener: Mapping[str, Any]) -> dict[str, Any]:
+def _without_per_server_keys(listener: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in listener.items() if not _OWN_TO_A_LISTENER.fullmatch(name)}
 
 
-def in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
+def doubts_in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return each flat setting that is neither judged nor harmless, with its effect if that is known."""
     names = [
         name
         for name in _names_that_are_set(settings)
-        if name not in (*ALIKE, _MULTIPLIER) and not _KNOWN.fullmatch(name)
+        if name not in (*HARMLESS_IF_EQUAL, _MULTIPLIER) and not _UNDERSTOOD.fullmatch(name)
     ]
-    if int(settings.get(_MULTIPLIER) or 0) > _MOST_MULTIPLIER:
+    if int(settings.get(_MULTIPLIER) or 0) > _MAX_MULTIPLIER:
         names.append(_MULTIPLIER)
     doubtful = {name: _EFFECTS.get(name, "") for name in names}
     seals = settings.get("seals") or ()
@@ -96,9 +98,11 @@ def in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
     return doubtful
 
 
-def in_status(status: Mapping[str, Any]) -> dict[str, str]:
+def doubts_in_status(status: Mapping[str, Any]) -> dict[str, str]:
     """Return each field of a server's seal and health that is neither judged nor harmless, with its effect."""
-    doubtful = {name: _EFFECTS.get(name, "") for name in _names_that_are_set(status) if not _STATUS.fullmatch(name)}
+    doubtful = {
+        name: _EFFECTS.get(name, "") for name in _names_that_are_set(status) if not _UNDERSTOOD_STATUS.fullmatch(name)
+    }
     if status.get("ha_connection_healthy") is False:
         doubtful["ha_connection_healthy"] = "its heartbeats do not reach the leader"
     if (status.get("license") or {}).get("terminated"):
@@ -109,9 +113,9 @@ def in_status(status: Mapping[str, Any]) -> dict[str, str]:
     return doubtful
 
 
-def in_autopilot(settings: Mapping[str, Any]) -> dict[str, str]:
+def doubts_in_autopilot(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return autopilot's doubtful settings. Removing a server that has been dead for an hour is harmless."""
-    names = {name for name in _names_that_are_set(settings) if not _AUTOPILOT.fullmatch(name)}
+    names = {name for name in _names_that_are_set(settings) if not _UNDERSTOOD_AUTOPILOT.fullmatch(name)}
     if "h" in settings.get("dead_server_last_contact_threshold", ""):  # a Go duration with hours, as in 24h0m0s
         names.discard("cleanup_dead_servers")
     return {name: _EFFECTS.get(name, "") for name in sorted(names)}

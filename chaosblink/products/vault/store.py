@@ -28,13 +28,14 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
 from chaosblink.products.vault.api import seal_type
-from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, VaultRoute, folder
+from chaosblink.products.vault.check import Answered, require_success
+from chaosblink.products.vault.route import VaultRoute
+from chaosblink.products.vault.writer import CREATE_ONLY_BODY, DirectVault, VaultPath, secrets_folder
 from chaosblink.waiting import Timeout, until
 
 LIST_WITHIN_S = 20.0
 """Vault lists every secret of a round in one answer."""
-THROTTLED_S = 70.0
+RETRY_THROTTLED_FOR_S = 70.0
 """Seconds for which a request that is over a rate quota is repeated: a quota's interval may be a minute."""
 
 
@@ -58,7 +59,7 @@ class Vault(Store):
         self._index = 0
         self._route = VaultRoute.of(spec)
         self.standby_reads = self._route.standby_reads
-        self._folder = f"/v1/{self._route.mount}/metadata/{folder(spec.run)}"
+        self._folder = f"/v1/{self._route.mount}/metadata/{secrets_folder(spec.run)}"
 
     def writer(self, path: PathSpec) -> Path:
         return VaultPath(self.spec, path)
@@ -106,10 +107,10 @@ class Vault(Store):
         """Return the names in the run's folder; an empty folder is 404."""
         headers = {"X-Vault-Token": self._token, "X-Vault-No-Request-Forwarding": "true"}
         with self._connect(instance) as link:
-            answer = _within_quota(link, "LIST", self._folder, headers)
+            answer = _request_despite_quota(link, "LIST", self._folder, headers)
         if answer.status_code == 404 and not answer.json().get("errors"):
             return []
-        return list(accepted(answer).json()["data"]["keys"])
+        return list(require_success(answer).json()["data"]["keys"])
 
     def _applied(self, instance: Instance) -> int:
         with self._connect(instance) as link:
@@ -157,17 +158,17 @@ class Vault(Store):
         """Yield what speaks against a run with this token and this engine."""
         self._token = self._log_in(leader)
         with self._connect_with_token(leader) as link:
-            found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._route.mount)]
+            found = [*vault_check.check_token(link, demand), *vault_check.check_engine(link, self._route.mount)]
             yield from found
             if any(isinstance(concern, Obstacle) for concern in found):
                 return
             try:  # test the rights to list and delete first, so that we never write what we cannot remove
                 self.ids(leader)
-                accepted(link.delete(f"{self._folder}/none"))
+                require_success(link.delete(f"{self._folder}/none"))
             except Answered as refusal:
-                yield Obstacle(vault_check.advised(refusal))
+                yield Obstacle(vault_check.with_remedy(refusal))
                 return
-            yield from vault_check.of_quotas(link, self._folder)
+            yield from vault_check.check_quotas(link, self._folder)
 
     def renew_credentials(self) -> bool:
         """Renew the user's token through the service, and return whether it is worth trying again later."""
@@ -189,7 +190,7 @@ class Vault(Store):
             replace(self.servers[0], address=host_route.address, port=host_route.port)
         ) as link:
             link.timeout = httpx.Timeout(PATIENCE_S)
-            return vault_check.renew(link)
+            return vault_check.renew_if_due(link)
 
     def check(self, leader: Instance) -> None:
         """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
@@ -202,10 +203,10 @@ class Vault(Store):
     def _check_one_address(self, leader: Instance, route: VaultRoute, name: str) -> None:
         """Write a secret through one of the clients' addresses, find it on the leader, and remove it."""
         with self._connect_with_token(replace(leader, address=route.address, port=route.port)) as link:
-            path = f"{folder(self.run)}/{name}"
-            answer = link.post(f"/v1/{route.mount}/data/{path}", content=FIRST_VERSION)
+            path = f"{secrets_folder(self.run)}/{name}"
+            answer = link.post(f"/v1/{route.mount}/data/{path}", content=CREATE_ONLY_BODY)
             if not answer.is_success:
-                raise PlatformError(vault_check.advised(Answered(answer)))
+                raise PlatformError(vault_check.with_remedy(Answered(answer)))
             if not self.ids(leader):
                 link.delete(f"/v1/{route.mount}/metadata/{path}")
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
@@ -227,7 +228,11 @@ class Vault(Store):
 
     def _delete(self, leader: Instance, ids: list[str]) -> None:
         with self._connect_with_token(leader) as link, ThreadPoolExecutor(8) as pool:
-            list(pool.map(lambda name: accepted(_within_quota(link, "DELETE", f"{self._folder}/{name}")), ids))
+            list(
+                pool.map(
+                    lambda name: require_success(_request_despite_quota(link, "DELETE", f"{self._folder}/{name}")), ids
+                )
+            )
 
     def _connect_with_token(self, instance: Instance) -> httpx.Client:
         link = self._connect(instance)
@@ -235,12 +240,14 @@ class Vault(Store):
         return link
 
 
-def _within_quota(link: httpx.Client, verb: str, path: str, headers: dict[str, str] | None = None) -> httpx.Response:
+def _request_despite_quota(
+    link: httpx.Client, verb: str, path: str, headers: dict[str, str] | None = None
+) -> httpx.Response:
     """Send a request, and repeat it while a rate quota refuses it."""
     retrying = tenacity.Retrying(
         retry=tenacity.retry_if_result(lambda answer: answer.status_code == 429),
         wait=tenacity.wait_random(0.5, 1.5),
-        stop=tenacity.stop_after_delay(THROTTLED_S),
+        stop=tenacity.stop_after_delay(RETRY_THROTTLED_FOR_S),
         retry_error_callback=lambda state: state.outcome and state.outcome.result(),  # then return the last 429
     )
     return retrying(link.request, verb, path, headers=headers)

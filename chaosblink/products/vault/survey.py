@@ -1,8 +1,8 @@
 """Asks Vault's servers about themselves, for the commands that write and check a platform file.
 
-`chaosblink describe` calls `ask` with a container's port, a `Door`, and gets the server's report as a `Told`.
-`chaosblink check` calls `unsupported` and `members`; the latter returns as `Members` where the cluster differs from the
-file.
+`chaosblink describe` calls `ask_port` with a container's port, a `Door`, and gets the server's report as a `Told`.
+`chaosblink check` calls `why_unsupported` and `compare_members`; the latter returns as `Members` where the cluster
+differs from the file.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ import httpx
 from chaosblink.components.questions import Http
 from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
 from chaosblink.instances import Instance, authority, instance_at
-from chaosblink.products.vault.api import ADMIN_TOKEN, RAFT, seal_type
+from chaosblink.products.vault.api import ADMIN_TOKEN, RAFT_PATH, seal_type
 
 NO_FAILOVER = "its storage ({storage}) has no high availability, so no other server can take over; use Raft"
-UNSEAL = "after_start: ./unseal.sh http://{address}  # a killed server stays sealed unless this command unseals it"
+UNSEAL_LINE = "after_start: ./unseal.sh http://{address}  # a killed server stays sealed unless this command unseals it"
 """The line that `describe` suggests for a server with Shamir's seal."""
 
 
-def ask(door: Door) -> Told | None:
+def ask_port(door: Door) -> Told | None:
     """Return what a server tells everybody. No secret is sent, so its certificate need not be trusted."""
     unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     unverified.check_hostname = False
@@ -51,7 +51,7 @@ def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
         leads=not seal["sealed"],  # a standby passes writes on
         settings={"host": Guess(host, "a guess: a name that is in every server's certificate")} if host else {},
         unsupported=_why_no_failover(seal, leader),
-        line=UNSEAL if seal_type(seal) == "shamir" else "",
+        line=UNSEAL_LINE if seal_type(seal) == "shamir" else "",
         note="it is sealed: unseal it" if seal["sealed"] else "",
     )
 
@@ -63,47 +63,47 @@ def _why_no_failover(seal: dict[str, Any], leader: dict[str, Any]) -> str:
     return NO_FAILOVER.format(storage=seal.get("storage_type", "unknown"))
 
 
-def unsupported(servers: RunningServers) -> str:
+def why_unsupported(servers: RunningServers) -> str:
     """Return why the first server's storage cannot be tested."""
     first = servers.instances()[0]
-    why = _why_no_failover(*(_read(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
+    why = _why_no_failover(*(_get_json(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
     return why and f"{first.name}: {why}"
 
 
-def members(servers: RunningServers) -> Members:
+def compare_members(servers: RunningServers) -> Members:
     """Compare the file with the servers' cluster ids, and with Raft's voters if a token may read those."""
     instances = servers.instances()
-    seals = {server: _read(servers, server, "sys/seal-status") for server in instances}
+    seals = {server: _get_json(servers, server, "sys/seal-status") for server in instances}
     leader = next(server for server in instances if servers.role(server) == servers.leading)
     cluster_id = seals[leader].get("cluster_id")
     if strangers := [server.name for server in instances if seals[server].get("cluster_id") != cluster_id]:
         return Members(problems=[f"{', '.join(strangers)} and {leader.name} are in different clusters; name only one"])
     if seals[leader].get("storage_type") != "raft":
         return Members()
-    raft = _read(servers, leader, RAFT, servers.service.value(ADMIN_TOKEN) or servers.service.value("token"))
+    raft = _get_json(servers, leader, RAFT_PATH, servers.service.value(ADMIN_TOKEN) or servers.service.value("token"))
     if "data" not in raft:
-        return Members(unknown=f"allow the token to read {RAFT}")
+        return Members(unknown=f"allow the token to read {RAFT_PATH}")
     known = raft["data"]["config"]["servers"]
     voters = [each for each in known if each["voter"]]
-    non_voters = [name for each in known if not each["voter"] and (name := _listed_as(each, instances))]
+    non_voters = [name for each in known if not each["voter"] and (name := _name_in_file(each, instances))]
     if non_voters or len(voters) < len(instances):
         count = f"only {len(voters)} of {len(known)} servers vote"
         if non_voters:
             count += f", not {', '.join(non_voters)}"
         remedy = "a non-voter never takes over, so promote it once it is healthy, or leave it out of the file"
         return Members(problems=[f"{count}; {remedy}"])
-    unnamed = [each["node_id"] for each in voters if not _listed_as(each, instances)]
+    unnamed = [each["node_id"] for each in voters if not _name_in_file(each, instances)]
     return Members(unnamed[: len(voters) - len(instances)])
 
 
-def _listed_as(member: dict[str, Any], instances: list[Instance]) -> str:
+def _name_in_file(member: dict[str, Any], instances: list[Instance]) -> str:
     """Return the file's name of a member; empty if neither its id nor its address tells."""
     host = urlsplit(f"//{member['address']}").hostname or ""
     server = instance_at(instances, member["node_id"]) or instance_at(instances, host)
     return server.name if server else ""
 
 
-def _read(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
+def _get_json(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
     usual = servers.asks(servers.known)  # the request for the role, which has the right TLS settings
     assert isinstance(usual, Http)
     headers = (("x-vault-token", token),) if token else ()

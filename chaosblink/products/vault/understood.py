@@ -13,8 +13,8 @@ from typing import Any
 from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, NotUnderstood, Servers, Step, Unexamined, rule
 from chaosblink.products.vault import readings
 from chaosblink.products.vault import settings as vault_settings
-from chaosblink.products.vault.api import CONFIGURATION, HA_STATUS, RAFT, seal_type
-from chaosblink.products.vault.readings import OptionalPath
+from chaosblink.products.vault.api import CONFIGURATION_PATH, HA_STATUS_PATH, RAFT_PATH, seal_type
+from chaosblink.products.vault.readings import ReadOptionalPath
 
 _AUTOPILOTS_SETTINGS = "sys/storage/raft/autopilot/configuration"
 _MOST_SKEW_S = 10
@@ -39,28 +39,30 @@ def understood(servers: Servers) -> Found:
     health = servers.each(readings.read_health, working)
     health_pages = {server_name: reading.page for server_name, reading in health.items()}
     for server_name, page in (*seals.items(), *health_pages.items()):
-        yield from (NotUnderstood(name, server_name, why) for name, why in vault_settings.in_status(page).items())
+        yield from (
+            NotUnderstood(name, server_name, why) for name, why in vault_settings.doubts_in_status(page).items()
+        )
     yield from _differing("version", [page["version"] for page in seals.values()])
     yield from _differing("seal", [seal_type(page) for page in seals.values()])
     if health and _least_skew_s(list(health.values())) > _MOST_SKEW_S:
         yield NotUnderstood("server_time_utc", why="the clocks differ, so leases may end early on a new leader")
 
     # A token that was enough for the other rules need not read these.
-    paths = CONFIGURATION, HA_STATUS, RAFT, _AUTOPILOTS_SETTINGS
-    pages = {path: servers.read(OptionalPath(path), leader) for path in paths}
+    paths = CONFIGURATION_PATH, HA_STATUS_PATH, RAFT_PATH, _AUTOPILOTS_SETTINGS
+    pages = {path: servers.read(ReadOptionalPath(path), leader) for path in paths}
     if refused := [path for path, page in pages.items() if page is None]:
         yield Unexamined(f"what {' and '.join(refused)} would show, if the token had `read` there")
-    autopilot = vault_settings.in_autopilot(pages[_AUTOPILOTS_SETTINGS] or {})
+    autopilot = vault_settings.doubts_in_autopilot(pages[_AUTOPILOTS_SETTINGS] or {})
     yield from (NotUnderstood(name, why=why) for name, why in autopilot.items())
-    if pages[RAFT] and pages[HA_STATUS]:
-        yield from _moved_members(pages[RAFT]["config"]["servers"], pages[HA_STATUS]["nodes"])
-    if pages[CONFIGURATION]:
+    if pages[RAFT_PATH] and pages[HA_STATUS_PATH]:
+        yield from _moved_members(pages[RAFT_PATH]["config"]["servers"], pages[HA_STATUS_PATH]["nodes"])
+    if pages[CONFIGURATION_PATH]:
         tolerant = replace(servers, gaps=[])  # a standby's refusal must not keep this rule from passing
-        read = tolerant.each(OptionalPath(CONFIGURATION), working)
+        read = tolerant.each(ReadOptionalPath(CONFIGURATION_PATH), working)
         if silent := [server.name for server in working if not read.get(server.name)]:
             yield Unexamined(f"the configuration of {', '.join(silent)}, which only a leader shows")
         yield from _unusual_settings(
-            {server_name: vault_settings.flat(page) for server_name, page in read.items() if page}
+            {server_name: vault_settings.flatten(page) for server_name, page in read.items() if page}
         )
 
 
@@ -73,9 +75,10 @@ def _unusual_settings(settings: dict[str, dict[str, Any]]) -> Found:
     """Yield the unusual settings of each server, and those that must be alike but are not."""
     for server_name, values in settings.items():
         yield from (
-            NotUnderstood(name, server_name, why) for name, why in vault_settings.in_configuration(values).items()
+            NotUnderstood(name, server_name, why)
+            for name, why in vault_settings.doubts_in_configuration(values).items()
         )
-    for name in vault_settings.ALIKE:
+    for name in vault_settings.HARMLESS_IF_EQUAL:
         yield from _differing(name, [values.get(name) for values in settings.values()])
 
 

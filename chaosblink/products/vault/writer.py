@@ -11,8 +11,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-from dataclasses import dataclass, replace
-from typing import Any, ClassVar, Self
+from typing import Any
 
 import aiohttp
 
@@ -21,71 +20,13 @@ from chaosblink.clients.connections import Attempt, Pool, Refused, judge
 from chaosblink.clients.https import session, trust
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
-from chaosblink.clients.spec import PathSpec, Route, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
-from chaosblink.instances import HOST_LIST_SETTING, Service, authority, split_hosts
+from chaosblink.instances import authority, split_hosts
 from chaosblink.platforms.file import rotation
-
-
-@dataclass(frozen=True, slots=True)
-class VaultRoute(Route):
-    """How clients reach Vault; `host` is used in SNI, certificate check and Host header. One AppRole value per file.
-
-    Without `ca_file`, clients use plain HTTP.
-    """
-
-    name: ClassVar = "vault"
-    address: str
-    port: int
-    ca_file: str
-    role_id_file: str
-    secret_id_file: str
-    host: str = "vault.blinkchamber.test"
-    standby_reads: bool = True
-    """False for HashiCorp Vault, whose standbys send every read to the leader."""
-    token_file: str = ""
-    """A token to use instead of the AppRole."""
-    mount: str = "secret"
-    curve: str = ""
-    """The curve of the key exchange; empty for a platform installed by others, which may accept only some."""
-    listed: bool = False
-    """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
-
-    def at(self, address: str, port: int) -> Self:
-        """Return the route to one host or server, with the name that its certificate must have."""
-        service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
-        host = names.certified(service, address, port, self.host)
-        return replace(self, address=address, port=port, host=host, listed=False)
-
-    def ways(self) -> list[Self]:
-        """Return a route to each host of a list, or else this route."""
-        return [self.at(*each) for each in split_hosts(self.address, self.port)] if self.listed else [self]
-
-    def role(self) -> dict[str, str]:
-        """Return what an AppRole's login takes."""
-        return {"role_id": secret(self.role_id_file), "secret_id": secret(self.secret_id_file)}
-
-    @classmethod
-    def described(cls, spec: Spec) -> Self | None:
-        """Return the route from the platform's description; None if that has no Vault."""
-        if not (service := spec.services.get(cls.name)):
-            return None
-        return cls(
-            address=service.address,
-            port=service.port,
-            ca_file=service.ca_file,
-            role_id_file=service.files.get("role_id", ""),
-            secret_id_file=service.files.get("secret_id", ""),
-            host=service.value("host"),
-            standby_reads=service.states("standby_reads"),
-            token_file=service.files.get("token", ""),
-            mount=service.value("mount"),
-            curve=service.value("curve"),
-            listed=service.has(HOST_LIST_SETTING),
-        )
-
+from chaosblink.products.vault.route import VaultRoute
 
 STATUSES = {
     400: "malformed: refused",
@@ -101,10 +42,10 @@ STATUSES = {
 5xx is deliberately missing. After a 500, the next leader may still commit the write's Raft entry, which a leader
 appended before it stepped down. With 502 to 504, a proxy may have lost the answer.
 """
-SECRET = b'{"data":{"chaos":"1"}}'
-FIRST_VERSION = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
+SECRET_BODY = b'{"data":{"chaos":"1"}}'
+CREATE_ONLY_BODY = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
 """The same secret in the form that an engine with `cas_required` accepts too."""
-LEADER_WITHIN = aiohttp.ClientTimeout(total=2)
+HEALTH_TIMEOUT = aiohttp.ClientTimeout(total=2)
 """How long a Vault server may take to say whether it leads."""
 
 
@@ -124,12 +65,12 @@ def _server_message(body: bytes) -> str:
         return ""
 
 
-def is_certain(error: BaseException) -> bool:
+def proves_no_write(error: BaseException) -> bool:
     """Whether an error proves that the write did not and will not happen."""
     return isinstance(error, ErrorStatus) and error.status in STATUSES
 
 
-def reason(error: BaseException) -> str:
+def short_reason(error: BaseException) -> str:
     """Return a short name: the status, or what happened to the connection."""
     if isinstance(error, ErrorStatus):
         return str(error)
@@ -142,7 +83,7 @@ def reason(error: BaseException) -> str:
     return type(error).__name__
 
 
-def folder(run: str) -> str:
+def secrets_folder(run: str) -> str:
     """Return the folder of a run's secrets below `secret/data/` and `secret/metadata/`.
 
     Each operation writes one secret into this folder, so the final read needs only one LIST. KV v2 stores a version
@@ -155,7 +96,9 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
     """Return a token for the AppRole files; `ErrorStatus` or an aiohttp error on failure."""
     if route.token_file:
         return secret(route.token_file)
-    async with client.post(url(route, "auth/approle/login"), json=route.role(), **_certified(route)) as answer:
+    async with client.post(
+        api_url(route, "auth/approle/login"), json=route.role(), **_tls_name_option(route)
+    ) as answer:
         if answer.status != 200:
             raise ErrorStatus(answer.status)
         return str((await answer.json())["auth"]["client_token"])
@@ -166,14 +109,14 @@ def newer_token(route: VaultRoute, refused: str) -> str:
     return rotation.reload_secret(route.token_file, refused, str.strip)
 
 
-def url(route: VaultRoute, path: str, port: int = 0) -> str:
+def api_url(route: VaultRoute, path: str, port: int = 0) -> str:
     """Return the URL of an API path under the route's host name, at the route's port unless another is given."""
     # aiohttp connects to an address in a URL without asking its resolver
     host = route.address if names.is_address(route.host) and "," not in route.address else route.host
     return f"{'https' if route.ca_file else 'http'}://{authority(host, port or route.port)}/v1/{path}"
 
 
-def _certified(route: VaultRoute) -> dict[str, Any]:
+def _tls_name_option(route: VaultRoute) -> dict[str, Any]:
     """Return the argument with which a request demands a certificate for an address that its URL does not have."""
     return {"server_hostname": route.host} if route.ca_file and names.is_address(route.host) else {}
 
@@ -187,10 +130,10 @@ class VaultPath:
         """ValueError when the spec has no route to Vault."""
         self._spec = spec
         self._route = VaultRoute.of(spec)
-        self._content = SECRET if spec.states("vault", "may_overwrite") else FIRST_VERSION
+        self._content = SECRET_BODY if spec.states("vault", "may_overwrite") else CREATE_ONLY_BODY
         self._fresh = path.path.endswith("/fresh")
         self._limit = path.connections
-        self._folder = f"{self._route.mount}/data/{folder(spec.run)}/"
+        self._folder = f"{self._route.mount}/data/{secrets_folder(spec.run)}/"
         self._token = ""
         self._search = Search(self._route.ways())
         self._clients: dict[VaultRoute, aiohttp.ClientSession] = {}
@@ -226,11 +169,11 @@ class VaultPath:
         """Write through the service, or `direct` at one server, which must not pass the write on."""
         headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if direct else {})
         async with client.post(
-            url(way, self._folder + attempt.id),
+            api_url(way, self._folder + attempt.id),
             data=self._content,
             headers=headers,
             allow_redirects=not direct,
-            **_certified(way),
+            **_tls_name_option(way),
             trace_request_ctx=attempt,  # the session notes in it when the request is sent
         ) as answer:
             body = await answer.read()
@@ -250,7 +193,7 @@ class VaultPath:
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A 4xx and anything before sending is certain; a 5xx or a lost answer is unknown."""
-        return judge(error, attempt, is_certain(error), reason(error))
+        return judge(error, attempt, proves_no_write(error), short_reason(error))
 
 
 class DirectVault(VaultPath):
@@ -286,7 +229,9 @@ class DirectVault(VaultPath):
             async with contextlib.AsyncExitStack() as unused:
                 client = await unused.enter_async_context(self._session(server.address, limit=1))
                 with contextlib.suppress(aiohttp.ClientError, OSError):
-                    async with client.get(url(way, "sys/health"), timeout=LEADER_WITHIN, **_certified(way)) as answer:
+                    async with client.get(
+                        api_url(way, "sys/health"), timeout=HEALTH_TIMEOUT, **_tls_name_option(way)
+                    ) as answer:
                         await answer.read()
                     if answer.status == 200:  # only the leader's health is 200
                         unused.pop_all()  # keeps this session open

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import Timeout, until
 from tests.support.chart.redis_set import (
     FIRST,
@@ -109,7 +109,7 @@ class Writer(threading.Thread):
     def run(self) -> None:
         number = 0
         while role(FIRST) != "slave":
-            with suppress(redis.RedisError), connection(FIRST, 6379, PASSWORD) as client:
+            with suppress(redis.RedisError), connect(FIRST, 6379, PASSWORD) as client:
                 while True:
                     number += 1
                     client.set(f"written-{number}", "x" * 1000)
@@ -122,7 +122,7 @@ def test_no_write_is_accepted_and_lost_while_a_hand_over_takes_long(servers: Set
     until(lambda: writer.acknowledged, 20, "the first write is accepted")
 
     def promote() -> None:
-        with connection(SECOND, 6379, PASSWORD) as client:
+        with connect(SECOND, 6379, PASSWORD) as client:
             client.ping()
             servers.signal("redis-replica-0", signal.SIGSTOP)
             enough = len(writer.acknowledged) + 200

@@ -19,7 +19,7 @@ from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Operation, read_operations
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.waiting import until
 from tests.support.servers import fake_identity
 

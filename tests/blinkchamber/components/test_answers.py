@@ -11,7 +11,7 @@ from blinkchamber.components import edge, postgresql, vault
 from chaosblink import components
 from chaosblink.components.server import Answer
 from chaosblink.platforms import Instance, PlatformError
-from chaosblink.products.vault.server import _voters
+from chaosblink.products.vault.server import _check_voters
 from tests.support.process_target import ProcessTarget
 
 HAPROXY = Path(__file__).parents[3] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"
@@ -39,7 +39,7 @@ def _state(**changes: object) -> dict:
 
 
 def test_three_healthy_voters_are_redundant() -> None:
-    assert _voters(_state(), ["vault-0", "vault-1", "vault-2"]).ok
+    assert _check_voters(_state(), ["vault-0", "vault-1", "vault-2"]).ok
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_three_healthy_voters_are_redundant() -> None:
     ],
 )
 def test_less_is_not_redundant(changes: dict, why: str) -> None:
-    answer = _voters(_state(**changes), ["vault-0", "vault-1", "vault-2"])
+    answer = _check_voters(_state(**changes), ["vault-0", "vault-1", "vault-2"])
     assert not answer.ok
     assert why in answer.why
 

@@ -14,7 +14,7 @@ import pytest
 import redis
 
 from blinkchamber.locations import CHART
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import Timeout, until
 from tests.support.chart.redis_set import (
     FIRST,
@@ -121,7 +121,7 @@ def test_a_replica_that_leaves_before_it_has_caught_up_fails_no_write() -> None:
 
 @pytest.mark.usefixtures("alone")
 def test_wait_does_not_count_the_lease() -> None:
-    with connection(SECOND, 6379, PASSWORD) as client:
+    with connect(SECOND, 6379, PASSWORD) as client:
         assert client.set("unconfirmed", "1")
         assert client.wait(1, 400) == 0
 
@@ -150,7 +150,7 @@ def test_a_master_that_is_cut_off_stops_before_its_replica_could_write(servers: 
 
 
 def test_a_master_that_is_cut_off_disconnects_its_writers_but_not_its_readers(servers: Set) -> None:
-    with connection(FIRST, 6379, PASSWORD) as writer, connection(FIRST, 6379, PASSWORD) as reader:
+    with connect(FIRST, 6379, PASSWORD) as writer, connect(FIRST, 6379, PASSWORD) as reader:
         ids = [str(client.client_id()) for client in (writer, reader)]
         writer.set("before", "1")
         for name in (REPLICA, *SENTINELS):

@@ -15,7 +15,7 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.products.redis.writer import RedisPath, key
+from chaosblink.products.redis.writer import RedisPath, list_key
 from chaosblink.runs import evidence, from_file, scratch, scratch_ledger
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
@@ -132,14 +132,14 @@ def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, sho
         await path.close()
 
     asyncio.run(write_twice())
-    assert master.lrange(key("run", PATHS[0].path), 0, -1) == ["1", "2"]
+    assert master.lrange(list_key("run", PATHS[0].path), 0, -1) == ["1", "2"]
 
 
 @pytest.mark.parametrize("evicted", [True, False])
 def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, evicted):
     master, entries = serve("maxmemory 50mb\nmaxmemory-policy allkeys-random")
     assert "warning: redis: maxmemory-policy is allkeys-random" in check(0, **entries)
-    told, name = workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), key("run", PATHS[0].path)
+    told, name = workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), list_key("run", PATHS[0].path)
     stores.of(told, "redis-1").watch_policy()
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with ChildProcess("clients", command, tmp_path / "log"):
@@ -168,7 +168,7 @@ def test_the_data_of_a_killed_run_is_removed_and_no_other(check, serve, shop, tm
     target.settings = target.settings | {"redis": target.settings["redis"] | {"namespace": "other"}}
     scratch_ledger.add_notes(target, replace(told, run="elsewhere"))
     for run in ("killed", "elsewhere", "of-the-user"):
-        master.rpush(key(run, PATHS[0].path), "1")
+        master.rpush(list_key(run, PATHS[0].path), "1")
     said = check(0, command, **entries)
     assert "the keys chaos:killed:* in redis" in said
     assert "may have left the keys chaos:elsewhere:* in redis (namespace other" in said
@@ -184,7 +184,7 @@ def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, 
     streams = SimpleNamespace(spec=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
     with scratch.cleaning_up_afterwards(target, streams, lambda _: None):
         scratch_ledger.add_notes(target, streams.spec)
-        master.rpush(key("run", PATHS[0].path), "1")
+        master.rpush(list_key("run", PATHS[0].path), "1")
         master.execute_command("ACL SETUSER default -del")
     [left] = json.loads((tmp_path / scratch.LEFT_BEHIND).read_text())
     assert left.startswith("the keys chaos:run:* in redis (")

@@ -54,7 +54,7 @@ def bao(tmp_path_factory):
 @pytest.fixture
 def vault(bao, shop, monkeypatch):
     """Yield a function that mounts a new engine, makes a token with the guide's policy, and returns the entry."""
-    monkeypatch.setattr(vault_check, "TRIAL_S", 0.3)
+    monkeypatch.setattr(vault_check, "QUOTA_TRIAL_S", 0.3)
     port, name, mounts = bao.base_url.port, f"kv{secrets.token_hex(4)}", []
     shop.pod("vault-0", "StatefulSet vault", {"vault": ""}, box("vault"), address="127.0.0.1")
     shop.service("active", None, {port: port}, "127.0.0.1")

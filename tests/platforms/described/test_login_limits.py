@@ -53,7 +53,7 @@ def probe(route, logins, may_go_on=lambda: True):
 
 
 def kept(watched):
-    found = sessions.check.judge(SimpleNamespace(sessions=watched.look_back()), 0)
+    found = sessions.check.judge(SimpleNamespace(sessions=watched.use_after_fault()), 0)
     return "ok" if found.verdict == "pass" else f"{found.verdict} {found.why}"
 
 
@@ -63,7 +63,7 @@ def test_our_logins_stay_below_a_limit_and_leave_nothing(provider, route, watche
     probe(route, 20, lambda: len(provider.sessions) <= 3)  # a run also leaves time between its logins
     assert kept(watched) == "ok"
     assert (provider.sessions, openid.end_remaining(route)) == ({}, [])
-    assert watched.way == openid.PASSWORD_GRANT
+    assert watched.via == openid.VIA_PASSWORD_GRANT
 
 
 @pytest.mark.parametrize(("most", "revokes"), [(1, True), (5, False)])
@@ -126,13 +126,13 @@ def test_a_renewal_without_an_answer_explains_a_loss_only_with_rotation(provider
 
 
 def test_logins_that_cannot_be_ended_are_ended_later_or_reported(provider, route, monkeypatch):
-    monkeypatch.setattr(openid, "REVOKE_WITHIN_S", 0.1)
+    monkeypatch.setattr(openid, "CLIENT_CLEANUP_TIMEOUT_S", 0.1)
     provider.revocation_status = 503
     probe(route, 3)
     assert len(provider.sessions) == 3
     provider.revocation_status = 200
     assert (openid.end_remaining(route), provider.sessions) == ([], {})
-    monkeypatch.setattr(openid, "END_WITHIN_S", 0.1)
+    monkeypatch.setattr(openid, "RUN_CLEANUP_TIMEOUT_S", 0.1)
     provider.revocation_status = 503
     probe(route, 2)
     assert openid.end_remaining(route) == ["2 sessions of the test users in identity"]
@@ -172,7 +172,7 @@ def test_a_refused_password_gets_three_tries_from_all_clients_together(provider,
     provider.refusal = 401, {"error": "invalid_grant"}
     probe(route, 5)
     assert provider.passwords == 1
-    monkeypatch.setattr(login_ledger, "PAUSES_S", (-1, -1))
+    monkeypatch.setattr(login_ledger, "PAUSES_AFTER_REFUSAL_S", (-1, -1))
     for _ in range(3):
         probe(route, 5)
     assert provider.passwords == 3
@@ -196,7 +196,7 @@ def test_an_outage_holds_no_login_back(provider, route):
 )
 def test_check_quotes_the_provider_after_one_try(provider, route, error, words, ending):
     provider.refusal = 400, {"error": error, "error_description": words}
-    [line], _ = trial.logins(route)
+    [line], _ = trial.try_all_logins(route)
     assert line.startswith(f'identity: test user 1 cannot log in: token:400 "{error}: ')
     assert line.endswith(ending)
     assert provider.passwords == 1
@@ -205,5 +205,5 @@ def test_check_quotes_the_provider_after_one_try(provider, route, error, words, 
 def test_a_slow_password_check_is_not_blamed_on_the_network(provider, route, monkeypatch):
     monkeypatch.setattr(trial, "LOGIN_WITHIN_S", 1)
     monkeypatch.setattr(provider, "_log_in", lambda _: (threading.Event().wait(3), (500, {}))[1])
-    [line], _ = trial.logins(route)
+    [line], _ = trial.try_all_logins(route)
     assert line.endswith("the provider is reachable, but the step `token` got no answer in 1 s")

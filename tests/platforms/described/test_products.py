@@ -3,8 +3,8 @@
 import pytest
 
 from chaosblink.components.installers import COMPONENT, INSTANCE, NAME
-from chaosblink.products.identity.entry import ZITADEL
-from chaosblink.products.postgresql.description import CRUNCHY
+from chaosblink.products.identity.entry import ZITADEL_ACCOUNT_KEYS
+from chaosblink.products.postgresql.description import CRUNCHY_LABEL_PREFIX
 from tests.support.described.shop import HERE, SLICES, box
 
 SQL, HEADLESS = {5432: 5432}, "None"
@@ -115,14 +115,18 @@ def test_patronis_superuser_is_proposed_only_without_an_applications_secret(shop
 
 
 def test_crunchys_statefulsets_are_one_entry(shop):
-    own, at = {f"{CRUNCHY}cluster": "orders"}, []
+    own, at = {f"{CRUNCHY_LABEL_PREFIX}cluster": "orders"}, []
     for tag, role in (("a", "replica"), ("b", "master")):
-        labels = own | {f"{CRUNCHY}data": "postgres", f"{CRUNCHY}instance": tag, f"{CRUNCHY}role": role}
+        labels = own | {
+            f"{CRUNCHY_LABEL_PREFIX}data": "postgres",
+            f"{CRUNCHY_LABEL_PREFIX}instance": tag,
+            f"{CRUNCHY_LABEL_PREFIX}role": role,
+        }
         at.append(shop.pod(f"{tag}-0", f"StatefulSet {tag}", labels, box("database", "postgres:5432"), box("copy")))
-    shop.pod("repo-0", "StatefulSet repo", own | {f"{CRUNCHY}data": "pgbackrest"}, box("pgbackrest"))
+    shop.pod("repo-0", "StatefulSet repo", own | {f"{CRUNCHY_LABEL_PREFIX}data": "pgbackrest"}, box("pgbackrest"))
     shop.service("orders-ha", None, {5432: "postgres"}, labels=own, endpoint=at[1])
     shop.service("orders-primary", None, {5432: "postgres"}, HEADLESS, own, endpoint="127.2.0.1")
-    shop.service("orders-replicas", own | {f"{CRUNCHY}role": "replica"}, {5432: "postgres"})
+    shop.service("orders-replicas", own | {f"{CRUNCHY_LABEL_PREFIX}role": "replica"}, {5432: "postgres"})
     shop.secret("orders-pguser-admin", "user", "password")
     shop.secret("orders-pguser-clerk", "user", "password", "dbname")
     entry = shop.describe()["postgresql"]
@@ -252,7 +256,7 @@ def test_zitadels_issuer_comes_from_its_probe_and_its_login_pods_are_found(shop)
     )
     assert (entry["service"], entry["issuer"]) == ("a-zitadel:80", "https://id.shop.test")
     assert "login_client_token" in shop.comment("secret")
-    shop.secret(entry["secret"], "username", "password", "client_id", *ZITADEL)
+    shop.secret(entry["secret"], "username", "password", "client_id", *ZITADEL_ACCOUNT_KEYS)
     assert shop.used("identity")[0] == servers("a", "zitadel")
 
 

@@ -39,7 +39,7 @@ def test_postgresqls_clients_have_only_the_urls_timeouts(tmp_path, monkeypatch, 
 
 def test_redis_py_has_the_timeouts_of_the_url_and_the_entry(tmp_path, monkeypatch):
     options = {}
-    monkeypatch.setattr(redis, "_write", lambda _, client: options.update(client.get_connection_kwargs()))
+    monkeypatch.setattr(redis, "_append_new_id", lambda _, client: options.update(client.get_connection_kwargs()))
     redis.redis_client(spec_of(tmp_path, "redis", "socket_timeout=0.5", "socket_connect_timeout: 1.5"))()
     assert (options["socket_timeout"], options["socket_connect_timeout"]) == (0.5, 1.5)
 

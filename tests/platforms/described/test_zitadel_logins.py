@@ -88,7 +88,9 @@ def check(zitadel, tmp_path):
     def checked(**account):
         account = {key: value.format(port=port) for key, value in (ACCOUNT | account).items()}
         (tmp_path / "account").write_text(json.dumps(account))
-        return trial.logins(OpenIdRoute("127.0.0.1", port, "", "https://id.shop.test", str(tmp_path / "account")))
+        return trial.try_all_logins(
+            OpenIdRoute("127.0.0.1", port, "", "https://id.shop.test", str(tmp_path / "account"))
+        )
 
     with serving(zitadel) as port:
         yield checked
@@ -97,18 +99,21 @@ def check(zitadel, tmp_path):
 @pytest.mark.parametrize(
     ("forms", "account", "way"),
     [
-        (True, TOKEN, login_forms.FORMS),
-        (True, {"login": "forms"}, login_forms.FORMS),
-        (True, TOKEN | {"login": "api"}, login.SESSION_API),
-        (False, TOKEN, login.SESSION_API),
-        (False, TOKEN | {"login_service": "127.0.0.1:{port}"}, login.PAGE),
+        (True, TOKEN, login_forms.VIA_FORMS),
+        (True, {"login": "forms"}, login_forms.VIA_FORMS),
+        (True, TOKEN | {"login": "api"}, login.VIA_SESSION_API),
+        (False, TOKEN, login.VIA_SESSION_API),
+        (False, TOKEN | {"login_service": "127.0.0.1:{port}"}, login.VIA_LOGIN_PAGE),
     ],
 )
 def test_a_login_goes_the_way_of_its_application_and_is_ended(zitadel, check, forms, account, way):
     zitadel.forms = forms
     assert check(**account) == ([], {"through": way})
     assert zitadel.sessions == 0
-    assert ("POST /form" in zitadel.seen, "GET /v2" in zitadel.seen) == (way == login_forms.FORMS, way == login.PAGE)
+    assert ("POST /form" in zitadel.seen, "GET /v2" in zitadel.seen) == (
+        way == login_forms.VIA_FORMS,
+        way == login.VIA_LOGIN_PAGE,
+    )
 
 
 @pytest.mark.parametrize(
@@ -132,16 +137,16 @@ def test_a_refusal_is_quoted_with_its_remedy(zitadel, check, told, account, said
 @pytest.mark.parametrize(
     ("users", "seen", "warned"),
     [
-        (9, {"through": login_forms.FORMS}, True),
-        (1, {"through": login.SESSION_API}, True),
-        (10, {"through": login_forms.FORMS}, False),
-        (1, {"through": openid.PASSWORD_GRANT}, False),
+        (9, {"through": login_forms.VIA_FORMS}, True),
+        (1, {"through": login.VIA_SESSION_API}, True),
+        (10, {"through": login_forms.VIA_FORMS}, False),
+        (1, {"through": openid.VIA_PASSWORD_GRANT}, False),
         (1, {}, False),
     ],
 )
 def test_few_test_users_are_a_warning_only_at_zitadel(tmp_path, users, seen, warned):
     (tmp_path / "account").write_text(json.dumps(ACCOUNT | {"username": "\n".join(map(str, range(users)))}))
-    found = trial.too_few_users(
+    found = trial.warn_of_too_few_users(
         OpenIdRoute("127.0.0.1", 1, "", "https://id.shop.test", str(tmp_path / "account")), seen
     )
     assert [f"10 test users instead of {users}," in line for line in found] == ([True] if warned else [])

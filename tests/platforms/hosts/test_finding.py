@@ -197,8 +197,8 @@ def test_a_floating_address_names_no_server(shared, tmp_path, caller):
 def test_a_list_leads_past_standbys_and_silent_hosts_and_the_reads_need_no_wal_position(
     shared, tmp_path, caller, monkeypatch
 ):
-    parameters = libpq.parameters
-    monkeypatch.setattr(libpq, "parameters", lambda *given: parameters(*given) | {"connect_timeout": 20})
+    parameters = libpq.connection_parameters
+    monkeypatch.setattr(libpq, "connection_parameters", lambda *given: parameters(*given) | {"connect_timeout": 20})
     caller("PASSWORD", PASSWORD)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         hosts = [f"{SECOND}:{shared.port}", f"{FIRST}:{shared.port}", f"127.0.0.1:{silent.getsockname()[1]}"]

@@ -25,7 +25,7 @@ from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.injection import driver, injection, journal
 from chaosblink.products.postgresql.disk import PostgresqlDisk
 from chaosblink.products.redis.disk import RedisDisk
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.servers import newest_servers, patroni_servers
@@ -102,7 +102,7 @@ def alone(folder, kind, port, command, **more):
 def a_redis(folder, disk, settings):
     def write():
         try:
-            with connection("127.0.0.1", port, None) as link:
+            with connect("127.0.0.1", port, None) as link:
                 return link.set("key", "x" * 5000) and "accepted"
         except redis.RedisError as error:
             return "refused" if "MISCONF" in str(error) else "silent"
@@ -196,10 +196,10 @@ def test_a_demoted_redis_crashes_if_it_catches_up_before_it_has_saved(way, disk,
     words = f"redis-server --bind 127.0.0.1 --port {port} --repl-diskless-sync-delay 0"
     with ExitStack() as stack, a_redis(tmp_path, disk, "") as (target, _, write):
         stack.callback(stack.enter_context(subprocess.Popen(words.split(), cwd=tmp_path, **QUIET)).kill)
-        old = stack.enter_context(connection("127.0.0.1", target.instances()[0].port, None))
+        old = stack.enter_context(connect("127.0.0.1", target.instances()[0].port, None))
 
         def use_both():
-            with suppress(redis.RedisError), connection("127.0.0.1", port, None) as new:
+            with suppress(redis.RedisError), connect("127.0.0.1", port, None) as new:
                 new.incr("counter")
                 return write() == "accepted" and old.bgsave()
 

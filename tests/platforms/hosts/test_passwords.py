@@ -312,7 +312,9 @@ def test_plain_http_names_no_members_whose_names_are_checked(monkeypatch, caller
         login = postgresql.LibpqLogin(postgresql.Url("postgresql", [(HERE, own)], "app", "", "", {}))
         facts = "", "", False, "", HERE, HERE, 1, own, "app", True, None, True
         assert (
-            bool(postgresql._of_its_patroni(login, postgresql._ServerReport(Member("", HERE, own), [], [], *facts)))
+            bool(
+                postgresql._members_from_patroni(login, postgresql._ServerReport(Member("", HERE, own), [], [], *facts))
+            )
             is is_asked
         )
         assert ("plain HTTP" not in refusal(f"http://{HERE}:{port}")) is is_asked
@@ -337,7 +339,7 @@ def test_a_members_api_is_checked_like_the_named_one(tmp_path, name, said, login
         files={CA: moving_servers.certify(tmp_path, api=[name or "a"])},
     )
     with web({"/patroni": 401}, name and tmp_path / "api") as (port, sent), pytest.raises(NotChecked, match=said):
-        apis.ask(service, "patroni", apis.Address(port, HERE), "/patroni")
+        apis.fetch_json(service, "patroni", apis.Address(port, HERE), "/patroni")
     assert len(sent) == logins
 
 
@@ -346,7 +348,7 @@ def test_a_files_login_that_one_patroni_refuses_reaches_no_other():
     with web({"/patroni": 401}) as (first, sent), web({"/patroni": 401}) as (second, also), passwords.tried_once():
         for port in (first, second, first):
             with pytest.raises(NotChecked, match="refuses the login"):
-                apis.ask(service, "patroni", apis.Address(port, HERE), "/patroni")
+                apis.fetch_json(service, "patroni", apis.Address(port, HERE), "/patroni")
     assert (len(sent), also) == (1, [])
 
 

@@ -18,7 +18,7 @@ from chaosblink.clients.workload import login_path
 from chaosblink.history import read_operations
 from chaosblink.products.identity.login_path import LoginPath
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.identity.sessions import Sessions
+from chaosblink.products.identity.sessions import ZitadelSessions
 from chaosblink.recording.files import FORM_LOGINS
 from tests.support.servers.fake_identity import Fake, serving
 from tests.support.servers.loopback import HERE
@@ -44,10 +44,10 @@ def test_a_rejection_counts_only_if_identity_is_ready(
     fake: Fake, certificate: Path, password_file: Path, statuses: dict[str, int], valid: str, revoked: str
 ) -> None:
     files = map(str, (certificate, password_file, password_file))
-    sessions = Sessions(LoginRoute(HERE, fake.port, *files, host="platform.test"))
+    sessions = ZitadelSessions(LoginRoute(HERE, fake.port, *files, host="platform.test"))
     sessions.begin()
     fake.status_of, fake.active, fake.body = statuses | {"token": 400}, False, {"message": "unable to set instance"}
-    outcomes = {each.id: each.outcome for each in sessions.look_back()}
+    outcomes = {each.id: each.outcome for each in sessions.use_after_fault()}
     for step in ("userinfo", "introspection"):
         assert (outcomes[f"a session, {step}"], outcomes[f"a revoked login, {step}"]) == (valid, revoked)
 

@@ -37,7 +37,7 @@ def line(database="replication", user="all", address="127.0.1.0", method="md5"):
     ],
 )
 def test_the_first_matching_replication_line_decides(lines, admits):
-    assert takeover._admits(lines, "copier", "127.0.1.5") == admits
+    assert takeover.hba_may_admit(lines, "copier", "127.0.1.5") == admits
 
 
 def test_patronis_login_is_sent_only_when_it_is_asked_for():
@@ -48,10 +48,10 @@ def test_patronis_login_is_sent_only_when_it_is_asked_for():
     sent, account = [], Service(settings={"patroni_username": "a", "patroni_password": "b"})
     with serving(answer) as port:
         at = apis.Address.of(f"127.0.0.1:{port}")
-        assert apis.ask(account, "patroni", at, "/config") == {"/config": {"ttl": 30}}
+        assert apis.fetch_json(account, "patroni", at, "/config") == {"/config": {"ttl": 30}}
         assert sent == [None, "Basic YTpi"]
         with pytest.raises(NotChecked, match="refuses the login"):
-            apis.ask(Service(), "patroni", at, "/config")
+            apis.fetch_json(Service(), "patroni", at, "/config")
 
 
 @pytest.mark.parametrize("written", ["0", "65536", "https://me:secret@db1:8008", "ftp://db1:21"])

@@ -46,7 +46,7 @@ def writing(conninfo):
             so_far = len(took)
             until(lambda: client.done() or len(took) > so_far + 5, 30, "the client still commits")
         except BaseException:
-            libpq.cut(link)
+            libpq.cut_connection(link)
             raise
         finally:
             ended.set()

@@ -8,7 +8,7 @@ import pytest
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Service
 from chaosblink.products.postgresql.failover import etcd, known, repmgr
-from chaosblink.products.postgresql.repmgr_conf import Files
+from chaosblink.products.postgresql.repmgr_conf import ConfReader
 from tests.support.servers.provider import serving
 
 
@@ -41,12 +41,14 @@ def test_only_the_harmless_value_is_understood(table, name, harmless, other):
 
 def test_patronis_ways_to_copy_a_server_may_have_any_name():
     section = {"create_replica_methods": ["ours"], "ours": {"no_params": True}, "spare": {"command": "copy"}}
-    assert names(known.of_patroni(section | {"parameters_primary": {"fsync": "off"}})) == ["parameters_primary"]
+    assert names(known.doubts_in_patroni_section(section | {"parameters_primary": {"fsync": "off"}})) == [
+        "parameters_primary"
+    ]
 
 
 def test_repmgrs_attempts_count_with_their_interval():
-    assert names(known.of_repmgr({"reconnect_attempts": "60", "reconnect_interval": "1"}, "db2")) == []
-    assert names(known.of_repmgr({"reconnect_attempts": "60"}, "db2")) == ["reconnect_attempts"]
+    assert names(known.doubts_in_repmgr_conf({"reconnect_attempts": "60", "reconnect_interval": "1"}, "db2")) == []
+    assert names(known.doubts_in_repmgr_conf({"reconnect_attempts": "60"}, "db2")) == ["reconnect_attempts"]
 
 
 @pytest.mark.parametrize(
@@ -60,7 +62,7 @@ def test_repmgrs_attempts_count_with_their_interval():
     ],
 )
 def test_the_usual_promote_command(command, is_usual):
-    assert repmgr._is_usual("promote_command", command) == is_usual
+    assert repmgr.is_usual_command("promote_command", command) == is_usual
 
 
 @pytest.mark.parametrize(
@@ -78,7 +80,7 @@ def test_repmgr_conf_is_read_with_its_includes(text, settings):
     texts = {"repmgr.conf": text, "empty": "", "d/a.conf": "failover=automatic\npriority=1", "d/c.old": "priority=2"}
     texts |= {"d/b.conf": "include 'sub/last'", "d/sub/last": "failover='manual'", "d/.e.conf": "location=far"}
     folders = {"/etc/d": ["c.old", "b.conf", "a.conf", ".e.conf", "sub"]}
-    files = Files(lambda path: texts.get(path.removeprefix("/etc/")), folders.get)
+    files = ConfReader(lambda path: texts.get(path.removeprefix("/etc/")), folders.get)
     assert files.settings("/etc/repmgr.conf") == settings
 
 
@@ -100,12 +102,12 @@ def etcd_with_users(monkeypatch):
     def voters(is_named=True, **account):
         settings = account | ({"etcd": f"http://127.0.0.1:{port},127.0.0.1:{port}"} if is_named else {})
         servers = [SimpleNamespace(address=address) for address in ("127.0.0.1", "localhost")]
-        return etcd._voters(SimpleNamespace(service=Service(settings=settings), instances=lambda: servers), None)
+        return etcd._read_voters(SimpleNamespace(service=Service(settings=settings), instances=lambda: servers), None)
 
     logins = []
     with serving(answer) as port:
         monkeypatch.setattr(etcd, "_PORT", port)
-        monkeypatch.setattr(etcd, "_place", lambda _: "")
+        monkeypatch.setattr(etcd, "_where_servers_run", lambda _: "")
         yield voters, logins
 
 

@@ -21,8 +21,8 @@ from chaosblink.judgement.checkers.register import contradiction
 from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql import writer as client
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.postgresql.writer import TABLE
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.writer import CREATE_OPS_TABLE
 from chaosblink.recording.files import TRANSFERS
 from chaosblink.waiting import until
 
@@ -34,7 +34,7 @@ AMPLE_MS = 60_000
 @pytest.fixture
 def spec(postgresql: object, password_file: Path, tmp_path: Path, administrator: psycopg.Connection) -> Spec:
     port = postgresql.port  # type: ignore[attr-defined]
-    administrator.execute(TABLE)
+    administrator.execute(CREATE_OPS_TABLE)
     administrator.execute("TRUNCATE chaos_ops")
     instance = Instance("postgresql-0", "postgresql", 0, HERE, port, "")
     return Spec("run-1", str(tmp_path), [], [instance]).using(PostgresqlRoute(HERE, port, str(password_file)))
@@ -176,7 +176,7 @@ def test_concurrent_transfers_find_what_the_last_one_left(
 
 
 def test_a_write_does_not_wait_for_another_transfer(spec: Spec, administrator: psycopg.Connection) -> None:
-    administrator.execute(client.ACCOUNTS)
+    administrator.execute(client.CREATE_ACCOUNTS_TABLE)
     administrator.execute(client.OPEN_ACCOUNTS, {"run": "run-3"})
     with administrator.transaction():
         administrator.execute("SELECT FROM chaos_accounts WHERE run = 'run-3' AND account = 'b' FOR UPDATE")

@@ -270,7 +270,7 @@ def test_a_rule_without_its_right_names_a_grant_that_works(servers, rules):
 
 
 def test_the_server_would_refuse_a_query_that_writes(rules, monkeypatch):
-    monkeypatch.setattr(readings, "APPLICATION", "CREATE TABLE ours ()")
+    monkeypatch.setattr(readings, "_APPLICATION_QUERY", "CREATE TABLE ours ()")
     assert "read-only transaction" in rules.results()["postgresql-unlogged"].why
 
 

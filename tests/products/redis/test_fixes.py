@@ -82,9 +82,9 @@ def test_a_setting_that_was_not_saved(hardened, tmp_path):
 def test_the_advice_of_check_makes_room_for_the_clients(hardened):
     usual = hardened.answers("r1")["maxclients"]
     hardened.do("r1: CONFIG SET maxclients 20")
-    [obstacle] = check.of_server("r1", hardened.answers("r1"))
+    [obstacle] = check.concerns_from_info("r1", hardened.answers("r1"))
     paste(hardened, str(obstacle))
-    assert not list(check.of_server("r1", hardened.answers("r1")))
+    assert not list(check.concerns_from_info("r1", hardened.answers("r1")))
     hardened.do(f"r1: CONFIG SET maxclients {usual}")
 
 

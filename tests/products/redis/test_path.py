@@ -23,7 +23,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.platforms import Instance
-from chaosblink.products.redis.link import RedisRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.recording.clients import Client
 from chaosblink.waiting import until
 from tests.support.claims import free_port

@@ -14,7 +14,7 @@ from typing import Any
 import redis
 
 from blinkchamber.locations import CHART
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import until
 
 PASSWORD = "swordfish"
@@ -97,7 +97,7 @@ class Set:
 
 
 def answer(address: str, *command: str) -> Any:
-    with connection(address, 6379, PASSWORD) as asked:
+    with connect(address, 6379, PASSWORD) as asked:
         return asked.execute_command(*command)
 
 
@@ -119,7 +119,7 @@ def may_lead(address: str) -> bool:
 def is_complete(master: str) -> bool:
     """Whether it takes a write, and its replica gets it."""
     try:
-        with connection(master, 6379, PASSWORD) as client:
+        with connect(master, 6379, PASSWORD) as client:
             return bool(client.set("complete", "1") and client.wait(1, 200))
     except redis.RedisError:
         return False
@@ -147,7 +147,7 @@ def with_sentinels(servers: Set, **more: str) -> Set:
 
 
 def ask_sentinel(address: str, command: str, password: str | None = None) -> Any:
-    with connection(address, 26379, password) as asked:
+    with connect(address, 26379, password) as asked:
         return asked.execute_command(f"SENTINEL {command}", "set-1")
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.products.postgresql.libpq import connect, parameters
+from chaosblink.products.postgresql.libpq import connect, connection_parameters
 from chaosblink.waiting import until
 from tests.support.servers.loopback import HERE, PASSWORD, Server
 
@@ -34,4 +34,4 @@ def no_standby(postgresql: Server) -> Iterator[None]:
 
 def direct(server: Server) -> psycopg.Connection[Any]:
     """A connection to PostgreSQL itself."""
-    return connect(**parameters(HERE, server.port, "chaos", "chaos", PASSWORD))
+    return connect(**connection_parameters(HERE, server.port, "chaos", "chaos", PASSWORD))

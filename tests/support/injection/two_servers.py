@@ -16,7 +16,7 @@ from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.platforms import Instance
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connect
 from chaosblink.waiting import until
 from tests.support.process_target import ProcessTarget
 
@@ -83,7 +83,7 @@ def load(pair):
 
 
 def ask(instance, *command):
-    with connection(instance.address, instance.port, PASSWORD) as client:
+    with connect(instance.address, instance.port, PASSWORD) as client:
         return client.execute_command(*command)
 
 

@@ -1,10 +1,10 @@
 """Checks whether the etcd behind Patroni keeps its quorum when a database server's machine dies.
 
-Without that quorum, no standby can take the leader's key. Patroni's API does not say where etcd is, so `_voters` looks
-for it. The user may name it as `etcd` in the *entry*, PostgreSQL's section of their platform file.
+Without that quorum, no standby can take the leader's key. Patroni's API does not say where etcd is, so `_read_voters`
+looks for it. The user may name it as `etcd` in the *entry*, PostgreSQL's section of their platform file.
 
-`quorum` is part of the conformance rule `postgresql-quorum`. It yields a text if the next failover would fail, a `Risk`
-if only a later one would, and raises `NotChecked` if it cannot tell.
+`check_quorum` is part of the conformance rule `postgresql-quorum`. It yields a text if the next failover would fail, a
+`Risk` if only a later one would, and raises `NotChecked` if it cannot tell.
 """
 
 from __future__ import annotations
@@ -21,14 +21,21 @@ import httpx
 from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexamined
 from chaosblink.instances import Instance, Service
 from chaosblink.platforms.file.place_keys import CLUSTER, CONTAINERS
-from chaosblink.products.postgresql.apis import Address, EtcdNeedsLogin, addresses, ask, ask_etcd_as_user, inside
-from chaosblink.products.postgresql.failover.takeover import dies_with, is_loopback
+from chaosblink.products.postgresql.apis import (
+    Address,
+    EtcdNeedsLogin,
+    ask_etcd_as_user,
+    configured_addresses,
+    fetch_json,
+    run_on_server,
+)
+from chaosblink.products.postgresql.failover.takeover import is_loopback, is_machine_of
 from chaosblink.products.postgresql.readings import Row
 from chaosblink.products.postgresql.server import Postgresql
 
 _PORT = 2379
-_MEMBERS = "/v3/cluster/member/list"
-_PRINT_VOTERS = """import http.client as h, json, socket, struct, sys
+_MEMBERS_PATH = "/v3/cluster/member/list"
+_PRINT_VOTERS_SCRIPT = """import http.client as h, json, socket, struct, sys
 from urllib.parse import urlsplit
 def get(at, method, path):
     link = h.HTTPConnection(at, timeout=1); link.request(method, path); return json.load(link.getresponse())
@@ -56,17 +63,19 @@ class _Voter:
     """None if this machine gets no answer at all, as behind a firewall."""
 
 
-def quorum(servers: Servers) -> Found:
+def check_quorum(servers: Servers) -> Found:
     """Yield each server without whose machine too few voters are left."""
     if _is_kubernetes(servers):
         yield Unexamined("whether Kubernetes' API, which is Patroni's store, outlives a whole node")
         return
-    voters = servers.read(_voters, servers.leader)
+    voters = servers.read(_read_voters, servers.leader)
     needed = len(voters) // 2 + 1
     down = "".join(f", and {voter.name} is down" for voter in voters if voter.is_healthy is False)
     for server in sorted(servers.answers, key=lambda server: server == servers.leader):  # the primary comes last
         surviving = [
-            voter for voter in voters if voter.is_healthy is not False and not dies_with(servers, server, voter.host)
+            voter
+            for voter in voters
+            if voter.is_healthy is not False and not is_machine_of(servers, server, voter.host)
         ]
         if len(surviving) < needed:
             why = (
@@ -89,18 +98,20 @@ def _is_kubernetes(servers: Servers) -> bool:
 
 def _has_quorum_elsewhere(servers: Servers, voters: list[_Voter]) -> bool:
     """Return whether etcd has a quorum in containers or pods of its own. A member is healthy only with a quorum."""
-    if _place(servers.component) not in (CLUSTER, CONTAINERS) or not any(voter.is_healthy for voter in voters):
+    if _where_servers_run(servers.component) not in (CLUSTER, CONTAINERS) or not any(
+        voter.is_healthy for voter in voters
+    ):
         return False
-    return not any(dies_with(servers, servers.leader, voter.host) for voter in voters)
+    return not any(is_machine_of(servers, servers.leader, voter.host) for voter in voters)
 
 
-def _place(servers: Postgresql) -> str:
+def _where_servers_run(servers: Postgresql) -> str:
     """Return where the platform file says the servers run, such as in containers; empty without such a file."""
     entries = servers.target.parts
     return str(entries[servers.name].place) if entries else ""
 
 
-def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
+def _read_voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     """Return etcd's voters; NotChecked if no etcd is found.
 
     We ask the platform file's `etcd`, or else the one that the primary's container uses, or else the usual port on the
@@ -110,7 +121,7 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     hosts = {server.address for server in servers.instances() if server.address}
     if (
         not service.has("etcd")
-        and _place(servers) == CONTAINERS
+        and _where_servers_run(servers) == CONTAINERS
         and (found := _voters_seen_by_primary(servers, leader))
     ):
         return found
@@ -131,12 +142,12 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
 def _member_lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
     """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
     try:
-        yield from pool.map(partial(_ask_for_members, service), addresses(service, "etcd") or usual)
+        yield from pool.map(partial(_ask_for_members, service), configured_addresses(service, "etcd") or usual)
     except EtcdNeedsLogin as refusal:
         if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
             raise
         with suppress(httpx.HTTPError):
-            yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS)
+            yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS_PATH)
 
 
 def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Voter]:
@@ -146,7 +157,7 @@ def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Vote
     """
     with suppress(ValueError):
         asked, members = json.loads(
-            inside(servers.target, leader, "python3", "-c", _PRINT_VOTERS, str(_PORT), _MEMBERS)
+            run_on_server(servers.target, leader, "python3", "-c", _PRINT_VOTERS_SCRIPT, str(_PORT), _MEMBERS_PATH)
         )
         found = [_as_voter(each, asked, is_healthy) for each, is_healthy in members]
         return [] if any(is_loopback(voter.host) for voter in found) else found
@@ -155,7 +166,7 @@ def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Vote
 
 def _ask_for_members(service: Service, at: Address) -> tuple[Address, Row]:
     with suppress(httpx.HTTPError):
-        return at, ask(service, "etcd", at, _MEMBERS, method="POST")[_MEMBERS]
+        return at, fetch_json(service, "etcd", at, _MEMBERS_PATH, method="POST")[_MEMBERS_PATH]
     return at, {}
 
 
@@ -181,7 +192,7 @@ def _ask_for_health(service: Service, asked: Address, asked_id: str, member: Row
     if member["ID"] == asked_id:
         at = asked
     try:
-        page = ask(service, "etcd", at, "/health")["/health"]
+        page = fetch_json(service, "etcd", at, "/health")["/health"]
     except httpx.HTTPError as error:
         # A member that listens only on its loopback refuses us even if it is healthy.
         is_down = "refused" in str(error) and not listens_on_loopback

@@ -16,9 +16,9 @@ from typing import Any
 
 from chaosblink.components.rules import NotUnderstood
 
-_SLOW_S = 120
+_LONGEST_USUAL_WAIT_S = 120
 """Seconds up to which one of a manager's waits counts as ordinary."""
-_SLOW = "it can delay a failover for minutes"
+_DELAYS_FAILOVER = "it can delay a failover for minutes"
 
 
 @dataclass(frozen=True)
@@ -51,19 +51,19 @@ class SettingsTable:
                 yield NotUnderstood(str(name), server)
 
 
-OF_REPLICATION = re.compile(
+AFFECTS_FAILOVER = re.compile(
     r"(recovery|primary|promote|restore|synchron\w+|wal_(receiver|sender|retrieve))_\w+|\w*(standby|replication|slot)\w*"
 )
 """PostgreSQL's settings that bear on a failover. Their categories cannot tell, because those are translated."""
-OF_FOLLOWERS = ("recovery_target_timeline", "wal_receiver_status_interval", "wal_retrieve_retry_interval")
+AFFECTS_EVERY_STANDBY = ("recovery_target_timeline", "wal_receiver_status_interval", "wal_retrieve_retry_interval")
 """Those that also matter on a standby that never leads."""
-_RESTORES = (
+_USUAL_RESTORE_COMMAND = (
     r"(envdir \S+ )?(timeout \S+ )?(\S*/)?"
     r"(cp|false|pgbackrest|wal-g|barman-(cloud-)?wal-restore|pg_probackup\S*|restore_command\.sh|manager wal-restore)"
     r"( [^;&|`$\n]*)?"
 )
 """A harmless `restore_command`: one call of a usual program, or of Spilo's script."""
-_BLOCKS_REPLAY = 0, 1000 * 10 * _SLOW_S, "a long query can hold up the replay, and with it a promotion"
+_BLOCKS_REPLAY = 0, 1000 * 10 * _LONGEST_USUAL_WAIT_S, "a long query can hold up the replay, and with it a promotion"
 """The harmless range in milliseconds, and the effect of a value outside it."""
 POSTGRESQL = SettingsTable(
     # judged
@@ -79,12 +79,12 @@ POSTGRESQL = SettingsTable(
     within={
         "max_standby_streaming_delay": _BLOCKS_REPLAY,
         "max_standby_archive_delay": _BLOCKS_REPLAY,
-        "wal_retrieve_retry_interval": (0, 1000 * _SLOW_S, _SLOW),
+        "wal_retrieve_retry_interval": (0, 1000 * _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER),
         "wal_receiver_status_interval": (1, float("inf"), "without its replies, synchronous commits hang"),
     },
     only={
         "recovery_target_timeline": ("latest", "that standby may not follow a new primary"),
-        "restore_command": (_RESTORES, "a promotion waits for it"),
+        "restore_command": (_USUAL_RESTORE_COMMAND, "a promotion waits for it"),
         "recovery_end_command": ("", "a promotion waits for it"),
     },
 )
@@ -98,8 +98,8 @@ PATRONI_DYNAMIC = SettingsTable(
     "slots permanent_slots permanent_replication_slots ignore_slots member_slots_ttl "
     # often misplaced here, where Patroni ignores them
     "initdb method users post_init post_bootstrap pg_hba parameters use_pg_rewind use_slots",
-    within=dict.fromkeys(("ttl", "loop_wait", "retry_timeout"), (0, _SLOW_S, _SLOW))
-    | dict.fromkeys(("primary_start_timeout", "master_start_timeout"), (0, 300, _SLOW)),
+    within=dict.fromkeys(("ttl", "loop_wait", "retry_timeout"), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER))
+    | dict.fromkeys(("primary_start_timeout", "master_start_timeout"), (0, 300, _DELAYS_FAILOVER)),
     only={"standby_cluster": ("", "Patroni then demotes its leader")},
 )
 PATRONI_POSTGRESQL = SettingsTable(
@@ -155,7 +155,7 @@ REPMGR = SettingsTable(
     "pg_backupapi_remote_ssh_command rsync_options ssh_options shutdown_check_timeout standby_reconnect_timeout "
     "wal_receive_check_timeout node_rejoin_timeout archive_ready_warning archive_ready_critical "
     "replication_lag_warning replication_lag_critical repmgrd_service_start_command repmgrd_service_stop_command",
-    within=dict.fromkeys(_REPMGR_WAITS.split(), (0, _SLOW_S, _SLOW)),
+    within=dict.fromkeys(_REPMGR_WAITS.split(), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER)),
     only={
         "connection_check_type": ("ping|connection", "a query hangs if the primary freezes"),
         "connection_check_query": ("select 1", "it decides whether the primary is alive"),
@@ -165,16 +165,16 @@ REPMGR = SettingsTable(
 )
 
 
-def of_repmgr(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
+def doubts_in_repmgr_conf(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
     """Yield what is not understood in a repmgr.conf."""
     yield from REPMGR.others(conf, server)
     attempts = conf.get("reconnect_attempts", "6")  # repmgr's defaults
     apart_s = conf.get("reconnect_interval", "10")
-    if not attempts.isdecimal() or (apart_s.isdecimal() and (int(attempts) - 1) * int(apart_s) > _SLOW_S):
-        yield NotUnderstood("reconnect_attempts", server, _SLOW)
+    if not attempts.isdecimal() or (apart_s.isdecimal() and (int(attempts) - 1) * int(apart_s) > _LONGEST_USUAL_WAIT_S):
+        yield NotUnderstood("reconnect_attempts", server, _DELAYS_FAILOVER)
 
 
-def of_patroni(section: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
+def doubts_in_patroni_section(section: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
     """Yield what is not understood in Patroni's section `postgresql`.
 
     Custom methods to create a replica are skipped, because the user chooses their names.

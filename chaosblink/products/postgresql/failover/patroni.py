@@ -20,20 +20,32 @@ from functools import cached_property
 
 from chaosblink.components.rules import Assumed, Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.apis import Address, PatroniReader, configured_addresses
 from chaosblink.products.postgresql.description import PATRONI, SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import etcd, known
-from chaosblink.products.postgresql.failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
+from chaosblink.products.postgresql.failover.rewind import (
+    COPIES_IF_DIVERGED,
+    COPIES_IF_REWIND_FAILS,
+    USES_REWIND,
+    PatroniFile,
+    read_patroni_file,
+)
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, runs_on
+from chaosblink.products.postgresql.failover.takeover import (
+    MAX_CAUGHT_UP_LAG_BYTES,
+    Manager,
+    has_stalled,
+    is_loopback,
+    runs_on,
+)
 from chaosblink.products.postgresql.manager_defaults import PATRONI_DEFAULTS, PATRONI_PORT
-from chaosblink.products.postgresql.readings import NEEDS_ADMINISTRATOR, Row, answering
+from chaosblink.products.postgresql.readings import NEEDS_ADMINISTRATOR, Row, answering_servers
 
-_MOST_LAG = 1 << 20
+_DEFAULT_MAX_LAG_BYTES = 1 << 20
 """The default of maximum_lag_on_failover, in bytes."""
-_SYNCHRONOUS = ("sync_standby", "quorum_standby")
-_RETAG = "unless it must never lead, remove the tag from its patroni.yml, and reload Patroni there"
-_NAME_THE_API = (
+_SYNCHRONOUS_ROLES = ("sync_standby", "quorum_standby")
+_REMOVE_TAG_FIX = "unless it must never lead, remove the tag from its patroni.yml, and reload Patroni there"
+_NAME_THE_API_FIX = (
     "see that Patroni runs, and name its port or URL as `patroni_api`; "
     "if it demands a client certificate, add patroni_cert and patroni_key to the account"
 )
@@ -49,27 +61,27 @@ class Patroni(Manager):
         """The pages of each server's own Patroni. One answer is enough to find the APIs of the other members."""
         if self.servers.is_endpoint:
             raise NotChecked("Patroni's API is not behind the endpoint", NEEDS_ADMINISTRATOR)
-        with_patroni = [server for server in answering(self.servers) if self.state(server).manager]
-        configured = addresses(self.servers.component.service, "patroni_api")
+        with_patroni = [server for server in answering_servers(self.servers) if self.state(server).manager]
+        configured = configured_addresses(self.servers.component.service, "patroni_api")
         pages: dict[Instance, Row] = {}
         for at in configured or [Address(PATRONI_PORT)]:
             asked = with_patroni[:1] if at.host else with_patroni  # a bare port is tried on every server
-            pages |= self._read(PatroniPages(at, is_a_guess=not configured), asked)
+            pages |= self._read(PatroniReader(at, is_a_guess=not configured), asked)
         if not pages:
             read_errors = self.servers.gaps
-            raise read_errors[0] if read_errors else NotChecked("Patroni's API does not answer", _NAME_THE_API)
+            raise read_errors[0] if read_errors else NotChecked("Patroni's API does not answer", _NAME_THE_API_FIX)
         members = next(iter(pages.values()))["/cluster"].get("members", [])
         for server in with_patroni:
             if server not in pages and (url := self._find_member(members, server).get("api_url")):
                 at = Address.of(url)
                 if is_loopback(at.host):
                     at = replace(at, host="")  # that is the server's loopback, not ours
-                pages |= self._read(PatroniPages(at), [server])
+                pages |= self._read(PatroniReader(at), [server])
         return pages
 
-    def _read(self, reader: PatroniPages, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
+    def _read(self, reader: PatroniReader, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
         """Return the pages by server. They are matched by start time, so that another cluster's API never counts."""
-        by_start_time = {self.state(server).own["started"]: server for server in answering(self.servers)}
+        by_start_time = {self.state(server).own["started"]: server for server in answering_servers(self.servers)}
         found = {}
         for pages in self.servers.each(reader, asked).values():
             with suppress(KeyError, ValueError, TypeError):
@@ -80,7 +92,7 @@ class Patroni(Manager):
     def _status(self, server: Instance) -> Row:
         """Return a server's page `/patroni`; NotChecked if its API has not answered."""
         if server not in self._pages:
-            raise NotChecked(f"Patroni's API does not answer on {server.name}", _NAME_THE_API)
+            raise NotChecked(f"Patroni's API does not answer on {server.name}", _NAME_THE_API_FIX)
         return self._pages[server]["/patroni"]
 
     @property
@@ -129,7 +141,7 @@ class Patroni(Manager):
 
     def watching(self) -> Found:
         """Yield what keeps Patroni from acting when the primary is lost."""
-        for server in answering(self.servers):
+        for server in answering_servers(self.servers):
             if not self.state(server).manager:
                 yield Risk(
                     f"Patroni has no session on {server.name}", "start Patroni there, which may restart PostgreSQL"
@@ -163,7 +175,7 @@ class Patroni(Manager):
         for server in self._pages:
             if self._is_cut_off(server):
                 yield Risk(f"Patroni on {server.name} does not reach its store", "repair that connection")
-        yield from etcd.quorum(self.servers)
+        yield from etcd.check_quorum(self.servers)
 
     def _is_cut_off(self, server: Instance) -> bool:
         """Return whether a Patroni has not reached its store, such as etcd, for longer than `ttl`."""
@@ -185,7 +197,7 @@ class Patroni(Manager):
         if not self._member(standby) or self._is_cut_off(standby):
             return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
         if tag := self._tag(standby, "nofailover", "failover_priority", since=(3, 2)):
-            return Finding(f"has the tag {tag}", _RETAG)
+            return Finding(f"has the tag {tag}", _REMOVE_TAG_FIX)
         if self._status(standby).get("watchdog_failed"):
             return Finding("cannot use the watchdog that it requires", "give Patroni's user a working watchdog device")
         return None
@@ -207,7 +219,7 @@ class Patroni(Manager):
 
     def _why_behind(self, standby: Instance) -> Finding | None:
         lag = self._lag(standby)
-        most = int(self._config.get("maximum_lag_on_failover", _MOST_LAG))
+        most = int(self._config.get("maximum_lag_on_failover", _DEFAULT_MAX_LAG_BYTES))
         if lag > most:
             fix = "find out what slows its replication; a higher limit would let a failover lose more"
             return Finding(f"is {lag:,} bytes behind, but maximum_lag_on_failover is {most:,}", fix)
@@ -221,7 +233,7 @@ class Patroni(Manager):
         """Return why Patroni cannot be sure that a standby has every commit."""
         if not self._is_synchronous:
             return None
-        voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS]
+        voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS_ROLES]
         if self._is_quorum and voters:
             # A commit is on `per_commit` voters, so any group larger than the remaining voters includes one of them.
             per_commit = StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed
@@ -234,23 +246,23 @@ class Patroni(Manager):
         if self.name_of(standby) in voters:
             return None
         if tag := self._tag(standby, "nosync", "sync_priority", since=(4, 1)):
-            return Finding(f"has the tag {tag}, but only a synchronous standby may lead", _RETAG)
+            return Finding(f"has the tag {tag}, but only a synchronous standby may lead", _REMOVE_TAG_FIX)
         return Finding("is not a synchronous standby")
 
     def promotion(self) -> Found:
         """Yield nothing: `not_understood` reports a pre_promote script, and `objection` a failed watchdog."""
         return ()
 
-    def _file(self, server: Instance) -> Rewind | None:
+    def _file(self, server: Instance) -> PatroniFile | None:
         """Return what a server's patroni.yml says; None if the account may not read files, or it is not found."""
-        return self.servers.read(rewind, server) if self.state(server).patroni_file else None
+        return self.servers.read(read_patroni_file, server) if self.state(server).patroni_file else None
 
     def not_understood(self) -> Found:
         """Yield the settings and states that no rule judges (`known.py` lists those that one does)."""
         yield from super().not_understood()
         section = self._config.get("postgresql") or {}
         yield from known.PATRONI_DYNAMIC.others(self._config)
-        yield from known.of_patroni(section)
+        yield from known.doubts_in_patroni_section(section)
         yield from known.PATRONI_STATUS.others(next(iter(self._pages.values()))["/cluster"])
         for server, pages in self._pages.items():
             yield from known.PATRONI_STATUS.others(pages["/patroni"], server.name)
@@ -279,11 +291,11 @@ class Patroni(Manager):
         leader = self.servers.leader
         if not (own := self._file(leader)):
             yield Unexamined("what the primary's patroni.yml says about a rewind")
-            own = Rewind()
+            own = PatroniFile()
         section = (self._config.get("postgresql") or {}) | own.settings
-        if section.get(COPIES):
+        if section.get(COPIES_IF_DIVERGED):
             return  # Patroni then copies a diverged server anew, and needs no rewind
-        if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_AFTER_FAILURE):
+        if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_IF_REWIND_FAILS):
             fix = "give it that in the primary's database postgres, as pg_rewind's manual describes"
             yield Finding(f"Patroni's rewind user {own.user} lacks {own.lacks}", fix)
         if not own.settings.get(USES_REWIND, True):
@@ -344,7 +356,8 @@ class Patroni(Manager):
         direct = [server for server in self.standbys if self.name_of(server) in streaming]
         eligible = [server for server in direct if not self._tag(server, "nosync", "sync_priority", since=(4, 1))]
         one_cannot_lead = any(
-            server in self.unfit or self.why_slow(server) or self._lag(server) > CAUGHT_UP for server in eligible
+            server in self.unfit or self.why_slow(server) or self._lag(server) > MAX_CAUGHT_UP_LAG_BYTES
+            for server in eligible
         )
         if not eligible or one_cannot_lead or any(map(has_stalled, self.senders)):
             return (

@@ -25,14 +25,21 @@ from psycopg.conninfo import conninfo_to_dict
 from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import readings, server_files
-from chaosblink.products.postgresql.apis import CONNECT_S
+from chaosblink.products.postgresql.apis import CONNECT_TIMEOUT_S
 from chaosblink.products.postgresql.failover import known
-from chaosblink.products.postgresql.failover.takeover import Manager, dies_with, leads_elsewhere
-from chaosblink.products.postgresql.readings import ALLOWED, NEEDS_ADMINISTRATOR, READ_FILE, REPMGR, Row, answering
+from chaosblink.products.postgresql.failover.takeover import Manager, is_machine_of, leads_elsewhere
+from chaosblink.products.postgresql.readings import (
+    CALLABLE_FUNCTIONS,
+    NEEDS_ADMINISTRATOR,
+    READ_FILE,
+    REPMGRD,
+    Row,
+    answering_servers,
+)
 from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.products.postgresql.server_files import Connection
 
-_DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
+_DAEMON_QUERY = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
     repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s,
     EXISTS (TABLE repmgr.voting_term) AS has_term"""
 """The state of a server's repmgrd."""
@@ -49,15 +56,17 @@ _SHELL_BUILTIN = re.compile(
     r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
 )
 """The first words of a command that are not looked up on the PATH."""
-_COMMANDS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
-_USUAL = {
+COMMAND_SETTINGS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
+_USUAL_COMMANDS = {
     "promote_command": (("repmgr",), "promote"),
     "follow_command": (("repmgr",), "follow"),
     "service_promote_command": (("pg_ctl", "pg_ctlcluster"), "promote"),
 }
 """For each of repmgrd's commands, the programs and the verb that repmgr's manual suggests."""
-_RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
-_REGISTER = "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
+_AND_RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
+_AND_REGISTER = (
+    "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
+)
 _STALLED_S = 15
 """Seconds beyond its interval after which a repmgrd that has not seen its upstream counts as hung."""
 _MISSED_S = 2
@@ -65,11 +74,11 @@ _MISSED_S = 2
 
 
 @dataclass(frozen=True, repr=False)
-class _Node:
+class Node:
     """What one standby knows. Its commands and connection strings may hold secrets."""
 
     daemon: Row
-    """Its row of `_DAEMON`."""
+    """Its row of `_DAEMON_QUERY`."""
     records: dict[int, Row]
     """Its copy of `repmgr.nodes`, by node id."""
     written: dict[str, str]
@@ -97,48 +106,48 @@ class _Node:
 
 
 @dataclass(frozen=True)
-class _NodeReader:
-    """Reads a standby's `_Node` from repmgr's database."""
+class NodeReader:
+    """Reads a standby's `Node` from repmgr's database."""
 
     database: str
 
-    def __call__(self, servers: Postgresql, server: Instance) -> _Node:
+    def __call__(self, servers: Postgresql, server: Instance) -> Node:
         user, _, password = readings.strongest_account(servers)
         try:
             with readings.read_only_transaction(servers, server, (user, self.database, password)) as link:
-                [daemon] = readings.query_rows(link, _DAEMON)
+                [daemon] = readings.query_rows(link, _DAEMON_QUERY)
                 records = readings.query_rows(link, "SELECT * FROM repmgr.nodes")
                 by_id = {row["node_id"]: row for row in records}
                 paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
-                reads_files = bool(readings.query_rows(link, ALLOWED, [READ_FILE]))
+                reads_files = bool(readings.query_rows(link, CALLABLE_FUNCTIONS, [READ_FILE]))
                 path, conf = server_files.repmgr_conf(servers.target, server, link, reads_files, *paths)
                 if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
                     daemon["id"] = int(conf["node_id"])
-                return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
+                return Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
         except psycopg.OperationalError as error:
             if re.search("permission denied|pg_hba.conf", str(error)):
                 raise NotChecked("the account may not connect to repmgr's database", NEEDS_ADMINISTRATOR) from None
             raise
 
 
-def _words(command: str) -> list[str]:
+def command_words(command: str) -> list[str]:
     """Return a command's words without its variables."""
     with suppress(ValueError):
         return [word for word in shlex.split(command.replace("--config-file=", "-f ")) if "=" not in word]
     return []
 
 
-def _program(command: str) -> str:
+def only_program(command: str) -> str:
     """Return the only program of a command; empty if it has several."""
-    words = _words(command)
+    words = command_words(command)
     has_several = re.search(r"[;|]|(?<!>)&", command)  # the & in `2>&1` starts no program
     return PurePosixPath(words[0]).name if words and not has_several else ""
 
 
-def _is_usual(name: str, command: str) -> bool:
+def is_usual_command(name: str, command: str) -> bool:
     """Return whether one of repmgrd's commands is absent, or is the one that repmgr's manual suggests."""
-    programs, verb = _USUAL.get(name, ((), ""))
-    return not command or (_program(command) in programs and verb in _words(command))
+    programs, verb = _USUAL_COMMANDS.get(name, ((), ""))
+    return not command or (only_program(command) in programs and verb in command_words(command))
 
 
 def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
@@ -146,7 +155,7 @@ def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str
     with suppress(NotChecked, KeyError):
         if readings.query_rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
             yield "data_directory", version
-    for name in _COMMANDS:
+    for name in COMMAND_SETTINGS:
         command = conf.get(name, "")
         bare_program = re.match(r"[a-z][\w.-]*(?=\s|$)", command)  # a first word without a folder
         if bare_program and not _SHELL_BUILTIN.fullmatch(bare_program[0]):
@@ -154,7 +163,7 @@ def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str
                 if readings.query_rows(link, _OFF_THE_PATH, bare_program[0]):
                     yield name, f"{bare_program[0]} on repmgrd's PATH"
         # An absolute path must exist if it is the program, follows repmgr's `-f`, or is a shell's script.
-        words = _words(command)
+        words = command_words(command)
         program = PurePosixPath(words[0]).name if words else ""
         precedes_file = "-f" if program == "repmgr" else words[0] if program in ("sh", "bash") else ""
         for before, path in zip(["", *words], words, strict=False):
@@ -173,12 +182,14 @@ def _address_in(record: Row) -> tuple[str, int]:
 class Repmgr(Manager):
     """A cluster that repmgr manages. It is read on the standbys, because they decide."""
 
-    name = REPMGR
+    name = REPMGRD
 
     @cached_property
-    def _nodes(self) -> dict[Instance, _Node]:
-        sessions = (row for server in answering(self.servers) for row in self.state(server).rows("pg_stat_activity"))
-        reader = _NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
+    def _nodes(self) -> dict[Instance, Node]:
+        sessions = (
+            row for server in answering_servers(self.servers) for row in self.state(server).rows("pg_stat_activity")
+        )
+        reader = NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
         asked = [server for server in self.servers.followers if self.servers.answers[server].role]
         self.servers.each(reader, asked)  # reads them in parallel; `read` then returns each result or raises its error
         return {server: self.servers.read(reader, server) for server in asked}
@@ -208,7 +219,7 @@ class Repmgr(Manager):
             fix = "look for the cause in its log, and restart repmgrd only when it can reach the primary"
             return Finding(f"repmgrd on {name} has not seen its upstream for over {_STALLED_S} s", fix)
         if self._is_manual(standby):
-            fix = f"set failover=automatic, with a promote_command and a follow_command, {_RELOAD}"
+            fix = f"set failover=automatic, with a promote_command and a follow_command, {_AND_RELOAD}"
             return Finding(f"repmgr's failover is manual on {name}", self.servers.if_healthy(fix))
         return None
 
@@ -288,18 +299,18 @@ class Repmgr(Manager):
         if record["type"] != "witness":
             return any(row["application_name"] == record["node_name"] for row in self.senders)
         try:
-            socket.create_connection(_address_in(record), CONNECT_S).close()
+            socket.create_connection(_address_in(record), CONNECT_TIMEOUT_S).close()
         except ConnectionRefusedError:
             return False
         except OSError:
             return self._has_spare_session()
-        return not dies_with(self.servers, self.servers.leader, _address_in(record)[0])
+        return not is_machine_of(self.servers, self.servers.leader, _address_in(record)[0])
 
     def _has_spare_session(self) -> bool:
         """Return whether the primary has more sessions of repmgrd than there are servers: a witness keeps one too."""
         rows = self.state(self.servers.leader).rows("pg_stat_activity")
         sessions = sum(row["sessions"] for row in rows if row["application_name"] == "repmgr")
-        return bool(sessions > len(answering(self.servers)) + self.servers.unlisted)
+        return bool(sessions > len(answering_servers(self.servers)) + self.servers.unlisted)
 
     def objection(self, standby: Instance) -> Finding | None:
         """Return why repmgrd would not promote this standby; None if it is a candidate."""
@@ -309,7 +320,7 @@ class Repmgr(Manager):
         if not node.daemon["runs"] or not node.record:
             return Finding("has no repmgrd")
         if node.record["priority"] <= 0:
-            return Finding("has priority 0 in repmgr", f"unless it must never lead, raise the priority {_REGISTER}")
+            return Finding("has priority 0 in repmgr", f"unless it must never lead, raise the priority {_AND_REGISTER}")
         return None if self._is_direct(node.record) else Finding("follows another standby")
 
     def promotion(self) -> Found:
@@ -321,7 +332,7 @@ class Repmgr(Manager):
         ranked = sorted(records, key=lambda server: (-records[server]["priority"], records[server]["node_id"]))
         for rank, server in enumerate(ranked):
             idle = self._why_idle(server)
-            commands = (self._why_command_fails(server, name) for name in _COMMANDS if name != "follow_command")
+            commands = (self._why_command_fails(server, name) for name in COMMAND_SETTINGS if name != "follow_command")
             for finding in [idle] if idle else filter(None, commands):
                 yield Risk(*finding) if rank else finding  # only the first is sure to win
 
@@ -335,20 +346,21 @@ class Repmgr(Manager):
 
     def _why_command_fails(self, standby: Instance, name: str) -> Finding | None:
         """Return what is wrong with one of repmgrd's commands, without quoting it, since it may hold a secret."""
-        node, fix = self._nodes[standby], f"correct it {_RELOAD}"
+        node, fix = self._nodes[standby], f"correct it {_AND_RELOAD}"
         if not (command := node.conf.get(name)):
             return None
         if name in node.missing:
             return Finding(f"{name} of {standby.name} needs {node.missing[name]}, which does not exist", fix)
-        program = _program(command)
-        does_nothing = program in ("true", "echo", ":") or "--dry-run" in _words(command)
+        program = only_program(command)
+        does_nothing = program in ("true", "echo", ":") or "--dry-run" in command_words(command)
         if program == "false" or (does_nothing and name != "failover_validation_command"):
             return Finding(f"{name} of {standby.name} cannot do its job", fix)
         return None
 
     def runs_scripts(self) -> bool:
         return any(
-            conf.get("event_notification_command") or not _is_usual("promote_command", conf.get("promote_command", ""))
+            conf.get("event_notification_command")
+            or not is_usual_command("promote_command", conf.get("promote_command", ""))
             for conf in (self._nodes[server].conf for server in self.candidates)
         )
 
@@ -356,11 +368,11 @@ class Repmgr(Manager):
         yield from super().not_understood()
         for server in (server for server in self.standbys if self._nodes[server].daemon["runs"]):
             node, state = self._nodes[server], self.state(server)
-            yield from known.of_repmgr(node.conf, server.name)
+            yield from known.doubts_in_repmgr_conf(node.conf, server.name)
             must_move = bool(set(self.candidates) - {server})
-            for name in _COMMANDS:
+            for name in COMMAND_SETTINGS:
                 is_run = must_move if name == "follow_command" else server in self.candidates
-                is_custom = not _is_usual(name, node.conf.get(name, ""))
+                is_custom = not is_usual_command(name, node.conf.get(name, ""))
                 if is_run and is_custom and not self._why_command_fails(server, name):
                     yield NotUnderstood(name, server.name, "it is not the usual command")
             if "data_directory" in node.missing:

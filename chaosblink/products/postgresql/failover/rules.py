@@ -39,15 +39,20 @@ from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover.patroni import Patroni
 from chaosblink.products.postgresql.failover.repmgr import Repmgr
 from chaosblink.products.postgresql.failover.takeover import Manager
-from chaosblink.products.postgresql.readings import RELOAD, answering, behind_service, read_state
+from chaosblink.products.postgresql.readings import (
+    RELOAD_COMMAND,
+    answering_servers,
+    read_servers_behind_service,
+    read_state,
+)
 
-KILL = "postgresql-primary-kill"
-_ADMIT = f"add a replication line for that server above any that rejects it, and run {RELOAD} there"
+KILL_EXPERIMENT = "postgresql-primary-kill"
+_ADMIT_IN_HBA_FIX = f"add a replication line for that server above any that rejects it, and run {RELOAD_COMMAND} there"
 
 
 def manager_of(servers: Servers) -> Manager:
     """Return the manager that has a session on the servers."""
-    names = {state.manager for state in servers.each(read_state, answering(servers)).values()}
+    names = {state.manager for state in servers.each(read_state, answering_servers(servers)).values()}
     for manager_class in (Patroni, Repmgr):
         if manager_class.name in names:
             return manager_class(servers)
@@ -67,7 +72,7 @@ def _manager_with_candidates(servers: Servers) -> Manager:
     "Patroni or repmgrd is ready to promote a standby",
     effect="automatic failover will not work",
     fix="start it, on the primary first",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.NOTICE,
 )
 def manager(servers: Servers) -> Found:
@@ -85,7 +90,7 @@ def manager(servers: Servers) -> Found:
     "The managers can decide without the primary's machine",
     effect="no standby will be promoted when that machine dies",
     fix="run etcd on three machines; add a new member as a learner, which cannot cost the quorum",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.NOTICE,
 )
 def quorum(servers: Servers) -> Found:
@@ -115,7 +120,7 @@ def members(servers: Servers) -> Found:
     "A standby may be promoted",
     effect="no standby can take over in time",
     fix="keep one standby up to date, and allow its promotion",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.CHOOSE,
 )
 def candidate(servers: Servers) -> Found:
@@ -147,7 +152,7 @@ def candidate(servers: Servers) -> Found:
     "The manager can promote the standby that it chooses",
     effect="that standby may win the election, and then stay a standby",
     fix="correct the manager's settings there",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
@@ -162,7 +167,7 @@ def promotion(servers: Servers) -> Found:
     "We understand every setting and state that affects a failover",
     effect="a failover may not go as predicted",
     fix="prove a failover on a test installation",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.PROMOTE,
 )
 def understood(servers: Servers) -> Found:
@@ -174,8 +179,9 @@ def understood(servers: Servers) -> Found:
     SUCCESSOR,
     "A new primary has enough standbys for its commits",
     effect="commits will hang until the old primary is back",
-    fix=f"have enough standbys, list all of that server's peers in its {SYNC_STANDBY_NAMES}, and run {RELOAD} there",
-    experiment=KILL,
+    fix=f"have enough standbys, list all of that server's peers in its {SYNC_STANDBY_NAMES}, "
+    f"and run {RELOAD_COMMAND} there",
+    experiment=KILL_EXPERIMENT,
     step=Step.COMMIT,
 )
 def spare_standby(servers: Servers) -> Found:
@@ -188,8 +194,8 @@ def spare_standby(servers: Servers) -> Found:
     SUCCESSOR,
     "A new primary takes writes",
     effect="the new primary will refuse writes",
-    fix=f"run `ALTER SYSTEM SET default_transaction_read_only = off;` and {RELOAD} there",
-    experiment=KILL,
+    fix=f"run `ALTER SYSTEM SET default_transaction_read_only = off;` and {RELOAD_COMMAND} there",
+    experiment=KILL_EXPERIMENT,
     step=Step.COMMIT,
 )
 def writable(servers: Servers) -> Found:
@@ -206,8 +212,8 @@ def writable(servers: Servers) -> Found:
     SUCCESSOR,
     "The other standbys can follow a new primary",
     effect="a standby will not follow the new primary",
-    fix=_ADMIT,
-    experiment=KILL,
+    fix=_ADMIT_IN_HBA_FIX,
+    experiment=KILL_EXPERIMENT,
     step=Step.COMMIT,
 )
 def followers(servers: Servers) -> Found:
@@ -230,7 +236,7 @@ def followers(servers: Servers) -> Found:
     "The clients' address leads to the primary",
     effect="clients may not reach the primary",
     fix="correct that address (`service` in a platform file), or the proxy behind it",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     step=Step.REACH,
 )
 def service(servers: Servers) -> Found:
@@ -247,7 +253,7 @@ def service(servers: Servers) -> Found:
 def _why_not_at_primary(servers: Servers) -> Found:
     """Yield why the clients' address does not lead to the primary now."""
     leader = servers.leader
-    for reached in servers.read(behind_service, leader):
+    for reached in servers.read(read_servers_behind_service, leader):
         if "error" in reached:
             yield f"the service does not answer ({reached['error']})"
         elif reached["standby"]:
@@ -284,7 +290,7 @@ def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Fo
     SUCCESSOR,
     "The old primary can become a standby",
     effect="the old primary may be unable to rejoin",
-    fix=_ADMIT,
+    fix=_ADMIT_IN_HBA_FIX,
     experiment="postgresql-primary-isolate",
     step=Step.REJOIN,
 )

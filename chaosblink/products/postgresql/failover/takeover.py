@@ -23,16 +23,24 @@ from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import known
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.readings import HBA, RELOAD, RESTART_ORDER, Row, State, read_application, read_state
-from chaosblink.products.postgresql.server import why_asynchronous
+from chaosblink.products.postgresql.readings import (
+    HBA_RULES,
+    RELOAD_COMMAND,
+    RESTART_ORDER,
+    Row,
+    ServerState,
+    read_as_application,
+    read_state,
+)
+from chaosblink.products.postgresql.server import setting_that_skips_standbys
 
-CAUGHT_UP = 1 << 20
+MAX_CAUGHT_UP_LAG_BYTES = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
-_CONFIRMS_S = 2
+_CONFIRMS_WITHIN_S = 2
 """Seconds within which a healthy standby confirms new WAL."""
-_REPORTS_S = 15
+_REPORTS_WITHIN_S = 15
 """Seconds within which it sends its regular status if there is no new WAL."""
-LIMITS = (
+HOT_STANDBY_LIMITS = (
     "max_connections",
     "max_prepared_transactions",
     "max_locks_per_transaction",
@@ -40,7 +48,7 @@ LIMITS = (
     "max_worker_processes",
 )
 """A standby pauses by itself when it replays a higher value than its own. Resuming then shuts it down."""
-_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_name", "_time", "_xid", "_lsn"))
+_RECOVERY_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_name", "_time", "_xid", "_lsn"))
 """A standby pauses by itself at its target, and resuming then promotes it. A promotion before it shuts it down."""
 
 
@@ -52,7 +60,7 @@ class Manager:
     def __init__(self, servers: Servers) -> None:
         self.servers = servers
 
-    def state(self, server: Instance) -> State:
+    def state(self, server: Instance) -> ServerState:
         """Return a server's settings and statistics, which are read only once."""
         return self.servers.read(read_state, server)
 
@@ -113,9 +121,9 @@ class Manager:
         """Yield the settings and states that no rule judges."""
         for server in self.standbys:
             rows = self.state(server).rows("pg_settings")
-            changed = {row["name"]: row["changed"] for row in rows if known.OF_REPLICATION.fullmatch(row["name"])}
+            changed = {row["name"]: row["changed"] for row in rows if known.AFFECTS_FAILOVER.fullmatch(row["name"])}
             for setting in known.POSTGRESQL.others(changed, server.name):
-                if server in self.candidates or setting.name in known.OF_FOLLOWERS:
+                if server in self.candidates or setting.name in known.AFFECTS_EVERY_STANDBY:
                     yield setting
         if not all(map(self.why_slow, self.candidates)):  # if all are slow, the rule `postgresql-candidate` says so
             for server in self.candidates:
@@ -148,13 +156,13 @@ class Manager:
         others = [server for server in self.standbys if server != successor] if wanted.needed else []
         matching = len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others))
         left = matching + self.servers.unlisted  # we assume that unlisted servers match
-        if left >= wanted.needed or why_asynchronous(self.servers.read(read_application, successor)):
+        if left >= wanted.needed or setting_that_skips_standbys(self.servers.read(read_as_application, successor)):
             return None
         return Finding(f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {left}")
 
     def loses_nothing(self) -> bool:
         """Return whether every commit waits for at least one candidate."""
-        settings = self.servers.read(read_application, self.servers.leader)
+        settings = self.servers.read(read_as_application, self.servers.leader)
         wanted = StandbyNames.of(settings[SYNC_STANDBY_NAMES])
         # A commit has reached a candidate unless the other synchronous clients can confirm it by themselves.
         others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
@@ -162,7 +170,7 @@ class Manager:
             for name in map(self.name_of, self.candidates):
                 if name in others:
                     others.remove(name)
-        return not why_asynchronous(settings) and wanted.count(others) < wanted.needed
+        return not setting_that_skips_standbys(settings) and wanted.count(others) < wanted.needed
 
     def to_synchronous(self) -> str:
         """Return advice on making commits wait. It has a command only if commits would survive a standby's loss."""
@@ -181,7 +189,8 @@ class Manager:
         return (
             "unless a chart or an operator owns the setting, "
             f"run `ALTER SYSTEM SET {SYNC_STANDBY_NAMES} = 'ANY 1 ({listed})';` "
-            f"and {RELOAD} on {self.servers.leader.name}; commits then hang while all of those standbys are down. "
+            f"and {RELOAD_COMMAND} on {self.servers.leader.name}; "
+            "commits then hang while all of those standbys are down. "
             "Give each standby such a list of its peers, and reload it, or commits will not wait after a failover"
         )
 
@@ -205,8 +214,8 @@ class Manager:
         """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
         state = self.state(standby)
         primary = self.state(self.servers.leader).settings
-        low = [name for name in LIMITS if int(state.settings[name]) < int(primary[name])]
-        targets = [name for name in _TARGETS if state.settings.get(name)]
+        low = [name for name in HOT_STANDBY_LIMITS if int(state.settings[name]) < int(primary[name])]
+        targets = [name for name in _RECOVERY_TARGETS if state.settings.get(name)]
         if not (low or targets):
             return None
         causes = [f"its {name} is below the primary's" for name in low] + [f"it has a {name}" for name in targets]
@@ -223,9 +232,9 @@ class Manager:
         if (at := self.announced(successor)) and leads_elsewhere(*at, successor, self.state(successor), follower):
             fix = "correct Patroni's connect_address and reload it, or repmgr's conninfo and register the node again"
             return Finding(f"{self.name} announces {successor.name} at {at[0]} port {at[1]}", fix)
-        lines = self.state(successor).rows(HBA)
+        lines = self.state(successor).rows(HBA_RULES)
         logins = self._logins(follower, successor)
-        if any(_admits(lines, *login) for login in logins):
+        if any(hba_may_admit(lines, *login) for login in logins):
             return None
         return Finding(f"pg_hba.conf of {successor.name} admits no replication from {follower.name}")
 
@@ -260,12 +269,12 @@ def is_caught_up(sender: Row) -> bool:
     """Return whether a row of pg_stat_replication shows a standby that streams and is hardly behind."""
     if sender["state"] != "streaming" or sender["lag"] is None:
         return False
-    return sender["lag"] <= CAUGHT_UP and not has_stalled(sender)
+    return sender["lag"] <= MAX_CAUGHT_UP_LAG_BYTES and not has_stalled(sender)
 
 
 def has_stalled(sender: Row) -> bool:
     """Return whether a standby has stopped replying. It counts as streaming until wal_sender_timeout."""
-    allowed_s = _CONFIRMS_S if sender["lag"] else _REPORTS_S
+    allowed_s = _CONFIRMS_WITHIN_S if sender["lag"] else _REPORTS_WITHIN_S
     return bool((sender["silent_s"] or 0) > allowed_s)
 
 
@@ -279,19 +288,19 @@ def runs_on(server: Instance, host: str) -> bool:
     return server.is_at(host) or (not names.is_address(host) and server.address in names.addresses(host))
 
 
-def dies_with(servers: Servers, server: Instance, host: str) -> bool:
+def is_machine_of(servers: Servers, server: Instance, host: str) -> bool:
     """Return whether a host is a server's machine. If all servers share one, only processes can fail."""
     return runs_on(server, host) and not all(runs_on(server, host) for server in servers.answers)
 
 
-def leads_elsewhere(host: str, port: int, server: Instance, state: State, follower: Instance) -> bool:
+def leads_elsewhere(host: str, port: int, server: Instance, state: ServerState, follower: Instance) -> bool:
     """Return whether the address that is announced for a server would lead a follower to something else."""
     if is_loopback(host) and server.address != follower.address:
         return True
     return host == server.address and port not in (server.port, int(state.settings["port"]))
 
 
-def _admits(lines: list[Row], user: str, address: str) -> bool:
+def hba_may_admit(lines: list[Row], user: str, address: str) -> bool:
     """Return whether pg_hba.conf may admit a standby. Groups, patterns and host names get the benefit of the doubt."""
     for line in lines:
         if line["error"] or "replication" not in line["database"]:

@@ -28,7 +28,7 @@ from chaosblink.history import Event
 from chaosblink.observer.watches import Watches
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed, Tokens
-from chaosblink.products.identity.login_path import log_in, people
+from chaosblink.products.identity.login_path import log_in, seeded_people
 from chaosblink.report.terminal import is_live
 from chaosblink.runs import specs
 
@@ -161,7 +161,7 @@ async def _logins(target: Target, board: Board) -> None:
     under_way = set()  # asyncio keeps only weak references to tasks
     proxy_addresses = turns(route.address)  # each login starts with another one
     tls_context = route.trust()
-    for number, person in enumerate(cycle(people(route))):
+    for number, person in enumerate(cycle(seeded_people(route))):
         attempt = Attempt(id="watch", due=number, start=0, deadline_s=LOGIN_DEADLINE_S)  # notes the current step
         task = asyncio.ensure_future(
             _login(partial(log_in, route, proxy_addresses, tls_context, person, attempt), attempt, board)

@@ -29,10 +29,11 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Outcome
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed
-from chaosblink.products.identity.login_path import people
+from chaosblink.products.identity.login_path import seeded_people
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, connect_async
-from chaosblink.products.postgresql.writer import options
+from chaosblink.products.postgresql.libpq import connect, connect_async
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.writer import parameters_with_password_file
 from chaosblink.waiting import Timeout, until
 
 LOOK_EVERY_S = 0.1
@@ -51,7 +52,7 @@ class EventrelayPath(Path):
         """ValueError when the spec lacks a route to the identity or to the consumer's database."""
         self._login = LoginRoute.of(spec)
         self._connection_limit = path.connections
-        self._people = itertools.cycle(people(self._login))
+        self._people = itertools.cycle(seeded_people(self._login))
         self._tls_context = self._login.trust()
         route = PostgresqlRoute.of(spec)
         self._options = route.options(route.address, route.port)
@@ -215,7 +216,9 @@ def _read(queue: str, rows: Iterable[tuple[str, int | None]]) -> EventRead:
 
 
 def _connect(route: EventsRoute | PostgresqlRoute) -> psycopg.Connection[Any]:
-    parameters = options(route.address, route.port, route.user, route.database, route.password_file)
+    parameters = parameters_with_password_file(
+        route.address, route.port, route.user, route.database, route.password_file
+    )
     return connect(**parameters)
 
 

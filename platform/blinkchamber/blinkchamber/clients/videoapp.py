@@ -29,7 +29,7 @@ from chaosblink.components import https
 from chaosblink.history import Outcome
 from chaosblink.instances import Instance
 from chaosblink.products.identity.login import LoginFailed
-from chaosblink.products.identity.login_path import log_in, login_once, people
+from chaosblink.products.identity.login_path import log_in, login_once, seeded_people
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.waiting import Timeout, until
 
@@ -82,7 +82,7 @@ class VideoappPath:
 
     async def open(self) -> None:
         """Log in, and remove what earlier rounds uploaded."""
-        person = people(self._route)[0]
+        person = seeded_people(self._route)[0]
         while not self._token:
             with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
                 attempt = Attempt(id="", due=0, start=0, deadline_s=REQUEST_S)  # this login is not recorded

@@ -27,8 +27,8 @@ from blinkchamber.clients.credentials import PATH
 from blinkchamber.components import identity, vault
 from chaosblink.components import https
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity.login import LoginFailed, Person, Request, Response, Tokens, login, value_of
-from chaosblink.products.identity.sessions import introspect
+from chaosblink.products.identity.login import LoginFailed, Person, Request, Response, Tokens, json_field, login
+from chaosblink.products.identity.sessions import introspection_request
 from chaosblink.waiting import Timeout, until
 
 T = TypeVar("T")
@@ -252,8 +252,8 @@ class BlinkChamberSetup(_Administrator):
         name = _login_name(self._request.users - 1)
         password = self._request.user_password
         person = Person(name, password, secret["token"], secret["client_id"], login_client_id=NAME)
-        request = introspect(person, self._log_in(person), secret["api_client_id"], secret["api_secret"])
-        if value_of("introspection", self._send(request), "active") != "True":
+        request = introspection_request(person, self._log_in(person), secret["api_client_id"], secret["api_secret"])
+        if json_field("introspection", self._send(request), "active") != "True":
             raise LoginFailed("introspection:inactive")
         return secret
 
@@ -268,7 +268,7 @@ class GuestSetup(_Administrator):
         client_id = self._retry(lambda: self._add_application(organization), "ZITADEL has the suite's application")
         new_token = self._retry(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
         token = new_token["token"]
-        person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_s=60)
+        person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_lifetime_s=60)
         self._retry(lambda: self._log_in(person), "a test user logs in")
         return {
             "username": "\n".join(names),

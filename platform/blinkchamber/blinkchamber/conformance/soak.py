@@ -23,8 +23,8 @@ from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import Target
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from chaosblink.products.postgresql.writer import options
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.writer import parameters_with_password_file
 from chaosblink.waiting import until
 
 KILLS = (
@@ -72,7 +72,9 @@ class Writer(threading.Thread):
 
     def __init__(self, route: EventsRoute, events: int, seconds: float) -> None:
         super().__init__(name="events", daemon=True)
-        self._options = options(route.address, route.port, route.user, route.database, route.password_file)
+        self._options = parameters_with_password_file(
+            route.address, route.port, route.user, route.database, route.password_file
+        )
         self._run = f"{time.time_ns():x}"  # makes the ids unique
         self._events = events
         self._seconds = seconds

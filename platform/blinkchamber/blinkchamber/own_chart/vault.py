@@ -31,7 +31,7 @@ from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.vault.api import ADMIN_TOKEN, seal_type
-from chaosblink.products.vault.check import Answered, accepted
+from chaosblink.products.vault.check import Answered, require_success
 from chaosblink.waiting import Timeout, until, wait_or_fail
 
 NAME = "chaosblink"
@@ -303,5 +303,5 @@ def _leads(client: PodClient) -> bool:
 
 def _ask(client: PodClient, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
     headers = {"x-vault-token": token} if token else {}
-    answer = accepted(client.http.request(method, f"/v1/{path}", json=body, headers=headers))
+    answer = require_success(client.http.request(method, f"/v1/{path}", json=body, headers=headers))
     return dict(answer.json()) if answer.content else {}

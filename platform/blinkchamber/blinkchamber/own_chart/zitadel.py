@@ -31,15 +31,15 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.identity.entry import BCRYPT_COST
-from chaosblink.products.identity.server import discovery
-from chaosblink.products.identity.trial import USERS_AT_ZITADEL
+from chaosblink.products.identity.server import discovery_path
+from chaosblink.products.identity.trial import MIN_ZITADEL_USERS
 from chaosblink.waiting import wait_or_fail
 
 ACCOUNT = "chaosblink-identity"
 """The Secret with the test users."""
 TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID)
 """The keys of that Secret with the token that can log in as anyone, and with its id."""
-USERS = USERS_AT_ZITADEL
+USERS = MIN_ZITADEL_USERS
 TOKEN_DAYS = 7
 STEP_S = 120.0
 """Seconds for each step of the set-up."""
@@ -181,7 +181,9 @@ def _ready_server(api: Api, part: Part) -> Member | None:
 def _own_issuer(http: httpx.Client, guess: str) -> str:
     """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
     what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
-    return str(wait_or_fail(lambda: zitadel_setup.json_of(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
+    return str(
+        wait_or_fail(lambda: zitadel_setup.json_of(http.get(discovery_path(guess)))["issuer"], STEP_S / 4, what, 1.0)
+    )
 
 
 def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:

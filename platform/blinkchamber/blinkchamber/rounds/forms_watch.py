@@ -16,8 +16,8 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.history import Operation, Outcome, append_records
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import LoginFailed
-from chaosblink.products.identity.login_path import drive, people
-from chaosblink.products.identity.logins import FAILURES
+from chaosblink.products.identity.login_path import run_login_steps, seeded_people
+from chaosblink.products.identity.logins import LOGIN_ERRORS
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.recording.files import FORM_LOGINS
 from chaosblink.waiting import repeating_in_background
@@ -31,7 +31,7 @@ _PAUSE_S, _WITHIN_S = 5.0, 10.0
 @contextmanager
 def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
     """Record a login before the block, one after each pause during it, and one at its end."""
-    users = itertools.cycle(people(route))
+    users = itertools.cycle(seeded_people(route))
     proxy_addresses = turns(route.address)  # each login starts with another one
     tls_context = route.trust()
 
@@ -40,9 +40,9 @@ def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
         reason = ""  # why it has failed
         attempt = Attempt(id=f"forms-{start}", due=start, start=start, deadline_s=_WITHIN_S)
         try:
-            login = drive(route, proxy_addresses, tls_context, login_forms.login(next(users)), attempt)
+            login = run_login_steps(route, proxy_addresses, tls_context, login_forms.login(next(users)), attempt)
             asyncio.run(asyncio.wait_for(login, _WITHIN_S))
-        except FAILURES as error:
+        except LOGIN_ERRORS as error:
             reason = str(error) if isinstance(error, LoginFailed) else f"{attempt.step}:{type(error).__name__}"
         outcome: Outcome = "fail" if reason else "ok"
         end = time.monotonic_ns()

@@ -12,7 +12,7 @@ import pytest
 from blinkchamber.chart.description import entrance
 from blinkchamber.locations import CHART
 from chaosblink.platforms import open_target
-from chaosblink.products.postgresql.libpq import for_libpq
+from chaosblink.products.postgresql.libpq import platform_tls_parameters
 
 PERSON = "user-1@blinkchamber.test"
 
@@ -39,7 +39,7 @@ def test_a_lost_name_is_an_error_instead_of_an_empty_result(queries: list[str], 
     """An empty result would mean `550 No such user`, and an acknowledged mail would bounce."""
     target = open_target(platform)
     host, port = entrance(target, "postgresql")
-    known = {"user": "mail", "dbname": "mail", "password": target.secret("mail-password"), **for_libpq()}
+    known = {"user": "mail", "dbname": "mail", "password": target.secret("mail-password"), **platform_tls_parameters()}
     with psycopg.connect(host=host, port=port, **known, autocommit=True) as database:
         database.execute("CREATE TEMP TABLE mailboxes (address text, password text, quota bigint, enabled boolean)")
         database.execute("INSERT INTO mailboxes VALUES (%s, 'x', 1, true)", [PERSON])

@@ -14,33 +14,38 @@ from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import open_target
 from chaosblink.products.identity import sessions
-from chaosblink.products.identity.sessions import Sessions
-from chaosblink.products.postgresql.libpq import for_libpq
+from chaosblink.products.identity.sessions import ZitadelSessions
+from chaosblink.products.postgresql.libpq import platform_tls_parameters
 from tests.support.running.commands import Cli
 
 
 @pytest.fixture
-def people(cli: Cli, platform: str) -> Sessions:
+def people(cli: Cli, platform: str) -> ZitadelSessions:
     """Three users of a healthy platform."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
-    return Sessions(login_route(open_target(platform)))
+    return ZitadelSessions(login_route(open_target(platform)))
 
 
-def judged(people: Sessions) -> Finding:
-    return checker.check(Round("x", 1, Path("r"), sessions=people.look_back()), 0)
+def judged(people: ZitadelSessions) -> Finding:
+    return checker.check(Round("x", 1, Path("r"), sessions=people.use_after_fault()), 0)
 
 
-def test_valid_tokens_work_and_revoked_or_replaced_ones_are_refused(people: Sessions) -> None:
+def test_valid_tokens_work_and_revoked_or_replaced_ones_are_refused(people: ZitadelSessions) -> None:
     people.begin()
     found = judged(people)
     assert (found.verdict, found.measured) == ("pass", 0), found.why
 
 
-def test_a_store_that_forgets_is_named(people: Sessions, platform: str) -> None:
+def test_a_store_that_forgets_is_named(people: ZitadelSessions, platform: str) -> None:
     people.begin()
     target = open_target(platform)
     host, port = entrance(target, "postgresql")
-    known = {"user": "zitadel", "dbname": "zitadel", "password": target.secret("zitadel-password"), **for_libpq()}
+    known = {
+        "user": "zitadel",
+        "dbname": "zitadel",
+        "password": target.secret("zitadel-password"),
+        **platform_tls_parameters(),
+    }
     with psycopg.connect(host=host, port=port, **known) as database:
         database.execute("DELETE FROM identity.tokens")
     found = judged(people)
@@ -49,8 +54,8 @@ def test_a_store_that_forgets_is_named(people: Sessions, platform: str) -> None:
     assert "a session, next login" not in found.why
 
 
-def test_a_revocation_that_is_lost_is_named(people: Sessions, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sessions, "revoke", lambda _person, tokens: sessions.userinfo(tokens))
+def test_a_revocation_that_is_lost_is_named(people: ZitadelSessions, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sessions, "revoke_request", lambda _person, tokens: sessions.userinfo_request(tokens))
     people.begin()
     found = judged(people)
     assert found.verdict == "fail"

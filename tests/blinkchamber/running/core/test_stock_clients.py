@@ -16,7 +16,7 @@ from chaosblink.judgement.checkers import applications as checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import open_target
 from chaosblink.products.postgresql.applications import make_table, psycopg_pool_client
-from chaosblink.products.postgresql.libpq import PostgresqlRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from tests.support.running.commands import Cli
 
 BOUND_MS = 12_000

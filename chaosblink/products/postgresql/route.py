@@ -1,0 +1,82 @@
+"""All that our clients need to reach PostgreSQL, and to name their tables there.
+
+The *service* is the address that applications use, often a pooler.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, Self
+
+import psycopg
+
+from chaosblink.clients.spec import Route, Spec, secret
+from chaosblink.instances import HOST_LIST_SETTING, Instance
+from chaosblink.platforms.file import rotation
+from chaosblink.products.postgresql import libpq
+
+
+@dataclass(frozen=True, slots=True)
+class PostgresqlRoute(Route):
+    """How our clients reach PostgreSQL through its service. The same account also reads each single server."""
+
+    name: ClassVar = "postgresql"
+    address: str
+    port: int
+    password_file: str
+    user: str = "chaos"
+    database: str = "chaos"
+    tables: str = "chaos_"
+    """The prefix of the tables' names."""
+    sslmode: str = ""
+    """libpq's parameter; empty for the platform's own setting."""
+    ca_file: str = ""
+    further: dict[str, str] = field(default_factory=dict)
+    """Other parameters of libpq, such as `target_session_attrs`."""
+    listed: bool = False
+    """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
+    schema: str = ""
+    """The tables' schema, or else the search path decides. Statements name it, because PgBouncer refuses a path."""
+
+    def sql(self, statement: str) -> str:
+        """Return a statement in which each table `chaos_...` has this route's schema and prefix."""
+        return statement.replace("chaos_", f'"{self.schema}".{self.tables}' if self.schema else self.tables)
+
+    def options(self, address: str, port: int) -> dict[str, Any]:
+        """Return the connection parameters for one server; OSError when the password cannot be read."""
+        user, password = self.credentials()
+        return libpq.connection_parameters(address, port, user, self.database, password) | self.own(address, port)
+
+    def credentials(self) -> tuple[str, str]:
+        """Return the current user and password, read in the same order as in `current_account`."""
+        password = secret(self.password_file)
+        return rotation.current_user(self.password_file) or self.user, password
+
+    def own(self, address: str, port: int) -> dict[str, str]:
+        """Return the parameters that the description adds for a connection to this address."""
+        is_service = (address, port) == (self.address, self.port)
+        return libpq.for_destination(libpq.tls_parameters(self.sslmode, self.ca_file) | self.further, is_service)
+
+    def connect(self, server: Instance | None = None) -> psycopg.Connection[Any]:
+        """Connect to one server, or else through the service."""
+        place = server or self
+        return libpq.connect(**self.options(place.address, place.port))
+
+    @classmethod
+    def described(cls, spec: Spec) -> Self | None:
+        """Return the route from the platform's description; None if that has no PostgreSQL."""
+        if not (service := spec.services.get(cls.name)):
+            return None
+        return cls(
+            address=service.address,
+            port=service.port,
+            password_file=service.files["password"],
+            user=service.value("username"),
+            database=service.value("dbname"),
+            tables=service.value("tables"),
+            sslmode=service.value("sslmode"),
+            ca_file=service.ca_file,
+            further=libpq.extra_parameters(service),
+            listed=service.has(HOST_LIST_SETTING),
+            schema="" if "search_path" in service.value("options") else service.value("schema"),
+        )

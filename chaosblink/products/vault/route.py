@@ -1,0 +1,68 @@
+"""All that our clients need to reach Vault and to log in."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import ClassVar, Self
+
+from chaosblink.clients.spec import Route, Spec, secret
+from chaosblink.components import names
+from chaosblink.instances import HOST_LIST_SETTING, Service, split_hosts
+
+
+@dataclass(frozen=True, slots=True)
+class VaultRoute(Route):
+    """How clients reach Vault; `host` is used in SNI, certificate check and Host header. One AppRole value per file.
+
+    Without `ca_file`, clients use plain HTTP.
+    """
+
+    name: ClassVar = "vault"
+    address: str
+    port: int
+    ca_file: str
+    role_id_file: str
+    secret_id_file: str
+    host: str = "vault.blinkchamber.test"
+    standby_reads: bool = True
+    """False for HashiCorp Vault, whose standbys send every read to the leader."""
+    token_file: str = ""
+    """A token to use instead of the AppRole."""
+    mount: str = "secret"
+    curve: str = ""
+    """The curve of the key exchange; empty for a platform installed by others, which may accept only some."""
+    listed: bool = False
+    """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
+
+    def at(self, address: str, port: int) -> Self:
+        """Return the route to one host or server, with the name that its certificate must have."""
+        service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
+        host = names.certified(service, address, port, self.host)
+        return replace(self, address=address, port=port, host=host, listed=False)
+
+    def ways(self) -> list[Self]:
+        """Return a route to each host of a list, or else this route."""
+        return [self.at(*each) for each in split_hosts(self.address, self.port)] if self.listed else [self]
+
+    def role(self) -> dict[str, str]:
+        """Return what an AppRole's login takes."""
+        return {"role_id": secret(self.role_id_file), "secret_id": secret(self.secret_id_file)}
+
+    @classmethod
+    def described(cls, spec: Spec) -> Self | None:
+        """Return the route from the platform's description; None if that has no Vault."""
+        if not (service := spec.services.get(cls.name)):
+            return None
+        return cls(
+            address=service.address,
+            port=service.port,
+            ca_file=service.ca_file,
+            role_id_file=service.files.get("role_id", ""),
+            secret_id_file=service.files.get("secret_id", ""),
+            host=service.value("host"),
+            standby_reads=service.states("standby_reads"),
+            token_file=service.files.get("token", ""),
+            mount=service.value("mount"),
+            curve=service.value("curve"),
+            listed=service.has(HOST_LIST_SETTING),
+        )
