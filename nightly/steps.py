@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber import creator
-from blinkchamber.local.target import state_of
+from blinkchamber.local.target import platform_state_folder
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome_rules import NOT_POSSIBLE
 from chaosblink.recording.files import RUN
@@ -67,8 +67,8 @@ def is_due(part: Part, folder: Path) -> bool:
 def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     """Run a step. If it was interrupted before, that attempt is kept beside it."""
     _check_code(tested)
-    platform_exists = any(_OWN_PLATFORM in each for each in step.commands) and state_of(NAME).exists()
-    if platform_exists and creator.recorded_in(state_of(NAME)) != CREATOR:
+    platform_exists = any(_OWN_PLATFORM in each for each in step.commands) and platform_state_folder(NAME).exists()
+    if platform_exists and creator.recorded_in(platform_state_folder(NAME)) != CREATOR:
         raise PlatformError(
             f"a night needs the name {NAME!r}, and did not create the platform that has it: "
             f"remove that with `chaosblink down --name {NAME}`, and give yours another --name"

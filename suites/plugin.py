@@ -28,7 +28,7 @@ from chaosblink.waiting import Timeout
 from suites.sentences import sentence_of
 
 if TYPE_CHECKING:
-    from blinkchamber.conformance.soak_clients import Sent
+    from blinkchamber.conformance.soak_clients import ClientSoakResult
     from chaosblink.runs.run import Recording, Session
 
 BAD_INPUT = 2
@@ -157,13 +157,13 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
             from chaosblink.testing import command
 
             held.enter_context(command.session_lock(item.config.stash[SESSION_FOLDER], alone=False))
-            held.enter_context(job.shared(target))
+            held.enter_context(job.hold_shared(target))
         if _INHERITED_LOCK in item.stash:
             held.push(item.stash[_INHERITED_LOCK])
         elif _why_not_here(item, target):
             return (yield)
         else:
-            held.enter_context(job.turn(target, alone=_disturbs(item)))
+            held.enter_context(job.hold_for_one_test(target, alone=_disturbs(item)))
         result = yield
         if successor := item.stash.get(_NEXT_HOLDER, None):  # or else a long test of another worker could slip in
             successor.stash[_INHERITED_LOCK] = held.pop_all()
@@ -209,7 +209,7 @@ def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
 
     with _refusals():
         target = _opened(request.config)
-        with nullcontext() if request.config.stash[WITH_KILLS] else job.shared(target):
+        with nullcontext() if request.config.stash[WITH_KILLS] else job.hold_shared(target):
             yield target
 
 
@@ -315,7 +315,7 @@ def show_progress(request: pytest.FixtureRequest) -> Callable[[str], None]:
 @pytest.fixture(scope="class")
 def sent(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, show_progress: Callable[[str], None]
-) -> Sent:
+) -> ClientSoakResult:
     """Send the class's mails or films (`sent_are`) during a series of kills, once for all its tests."""
     from blinkchamber.conformance.soak_clients import soak_clients  # no other run needs its imports
 

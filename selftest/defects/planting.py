@@ -17,7 +17,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from blinkchamber.local.bring_up import down
-from blinkchamber.local.target import state_of
+from blinkchamber.local.target import platform_state_folder
 from chaosblink.judgement import verdicts
 from chaosblink.recording.files import VERDICTS
 from chaosblink.recording.verdicts import StoredFact
@@ -130,7 +130,7 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
             code = copy.run("chaosblink", *check, f"--name={name}")
         finally:
             with undisturbed():
-                if state_of(name).exists():
+                if platform_state_folder(name).exists():
                     down(name)
         for file in list(copy.root.glob("reports/runs/*/verdicts.json")):
             shutil.move(file.parent, folder)

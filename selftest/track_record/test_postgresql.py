@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
-from blinkchamber.faults.staged import Failover
+from blinkchamber.faults.staged import FailoverLogs
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.workload import LAST_ANSWER
 from chaosblink.history import PATIENT_DIRECT, STAGE_PROMOTING, Operation, Outcome, append_records, read_events
@@ -121,7 +121,7 @@ def test_thaw_during_promotion(trial: Trial) -> None:
     trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
     primary = started(trial)[0]
     write_through_pgpool(trial, PathSpec(f"postgresql/{PATIENT_DIRECT}", 20, LAST_ANSWER, connections=3))
-    with Failover(trial.target, primary) as failover, trial.fault("pause", primary):
+    with FailoverLogs(trial.target, primary) as failover, trial.fault("pause", primary):
         failover.until(STAGE_PROMOTING, WITHIN_S)
     until(lambda: trial.logged("postgresql", "fenced"), WITHIN_S, "the old primary stops", every=0.5)
     trial.read_back()

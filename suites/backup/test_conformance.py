@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from blinkchamber.backups.restore import PORTS
+from blinkchamber.backups.restore import RESTORED_SERVER_PORTS
 from blinkchamber.backups.restore_drill import restore_drill
 from blinkchamber.components.backup import Backup
 from blinkchamber.components.postgresql import Postgresql
@@ -30,8 +30,10 @@ def test_every_store_comes_back_as_it_was_when_it_was_backed_up(target: Target, 
     """Every store is restored as it was at the time of its backup."""
     assert backup.instances()
     drills = list(restore_drill(target))
-    assert {drill.store: (drill.missing, drill.later) for drill in drills} == dict.fromkeys(PORTS, (0, 0))
-    assert all(drill.back for drill in drills)
+    assert {drill.store: (drill.earlier_missing, drill.later_restored) for drill in drills} == dict.fromkeys(
+        RESTORED_SERVER_PORTS, (0, 0)
+    )
+    assert all(drill.earlier_restored for drill in drills)
 
 
 @pytest.mark.only_on("local", "its files are on another machine")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import components
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target
@@ -40,7 +40,7 @@ def test_the_live_configuration_keeps_the_promise_of(
 
 def test_every_component_has_a_formula_or_says_whose_it_belongs_to(target: Target) -> None:
     """The longest outage can be computed for every component that has a formula for it."""
-    for name in ALL:
+    for name in COMPONENT_CLASSES:
         if not target.instances(name):
             continue
         if name in (*WITH_FORMULA, *BOUND_BY_IT):

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.components import edge, mail, vault
 from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.components.tls import TRUSTED_CA, trust
@@ -76,7 +76,7 @@ def test_who_expects_another_server_refuses_it(target: Target, server: Instance)
 
 def test_who_trusts_another_ca_refuses_it(server: Instance, tmp_path: Path) -> None:
     """A client that trusts only another CA rejects the certificate."""
-    (tmp_path / "ca.crt").write_bytes(Authority("foreign").certificate())
+    (tmp_path / "ca.crt").write_bytes(CertificateAuthority("foreign").certificate())
     with (
         pytest.raises(ssl.SSLCertVerificationError, match=r"local issuer|self-signed"),
         spoken_to(server, trust(tmp_path / "ca.crt"), NAMES.get(server.component, server.component)),

@@ -16,7 +16,7 @@ import pytest
 from blinkchamber.components.edge import HOST, METRICS_PORT
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.components.vault import HOST as VAULT_HOST
-from blinkchamber.conformance.tls_versions import can_speak, version
+from blinkchamber.conformance.tls_versions import can_speak, negotiated_version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target, server_name_at
 
@@ -90,14 +90,16 @@ def test_old_tls_is_refused(target: Target, old: ssl.TLSVersion) -> None:
     """The edge refuses old versions of TLS."""
     assert can_speak(old), f"this client does not support {old.name}, so its failure would prove nothing"
     for instance in edges(target):
-        assert version(instance.address, instance.port, old, HOST) == "", instance.name
+        assert negotiated_version(instance.address, instance.port, old, HOST) == "", instance.name
 
 
 def test_tls_1_2_and_1_3_are_spoken(target: Target) -> None:
     """The edge accepts TLS 1.2 and 1.3."""
     for instance in edges(target):
         for current in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
-            assert version(instance.address, instance.port, current, HOST) != "", f"{instance.name}, {current.name}"
+            assert negotiated_version(instance.address, instance.port, current, HOST) != "", (
+                f"{instance.name}, {current.name}"
+            )
 
 
 def test_plain_http_gets_no_page(target: Target) -> None:

@@ -16,7 +16,7 @@ import pytest
 
 from blinkchamber.components.eventrelay import CONSUMER, Eventrelay
 from blinkchamber.components.redis import Redis
-from blinkchamber.conformance.exposure import inside, inspect
+from blinkchamber.conformance.exposure import inspect_instance, run_in_instance
 from blinkchamber.conformance.timing import require_in_time, watched_machine
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
@@ -376,11 +376,13 @@ def test_every_program_reads_its_passwords_from_files_and_was_handed_no_other(ta
     """
     for name, (instance, _) in asked(target).items():
         expected = PASSWORDS[CONSUMER if is_consumer(name) else "relay"]
-        seen = inspect(target, instance)
-        assert seen.handed == set(expected), name
+        seen = inspect_instance(target, instance)
+        assert seen.secret_files == set(expected), name
         places = _places(seen.environments)
         read = [places["DATABASE_PASSWORD_FILE"], places["REDIS_PASSWORD_FILE"]]
-        content = inside(target, instance, ["sh", "-c", 'cat "$1"; printf "\\0"; cat "$2"', "sh", *read]).split("\0")
+        content = run_in_instance(
+            target, instance, ["sh", "-c", 'cat "$1"; printf "\\0"; cat "$2"', "sh", *read]
+        ).split("\0")
         held = [_digest(target.secret(secret)) for secret in expected]
         assert [_digest(text.strip()) for text in content] == held, name
 

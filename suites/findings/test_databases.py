@@ -21,8 +21,8 @@ from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
 from blinkchamber.components.postgresql import Postgresql, pg_bin
 from blinkchamber.components.redis import Redis, Sentinel
-from blinkchamber.conformance.exposure import deployed, does_not_apply
-from blinkchamber.conformance.scratch import Process, address
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
+from blinkchamber.conformance.scratch import ScratchProcess, random_loopback_address
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
@@ -53,15 +53,17 @@ def lonely_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[t
     if shutil.which("redis-server", path="/usr/bin:/bin") is None:
         pytest.skip("redis-server is not installed here")
     monkeypatch.setenv(TRUSTED_CA, "")  # these two do not use TLS
-    master, sentinel = address(), address()
+    master, sentinel = random_loopback_address(), random_loopback_address()
     (tmp_path / "master.conf").write_text(f"bind {master}\nport 6379\nsave ''\ndir {tmp_path}\n")
     (tmp_path / "sentinel.conf").write_text(
         f"bind {sentinel}\nport 26379\ndir {tmp_path}\nsentinel monitor set-4 {master} 6379 1\n"
         "sentinel down-after-milliseconds set-4 500\n"
     )
     started = [
-        Process(["redis-server", str(tmp_path / "master.conf")], tmp_path / "master.log", {"PATH": "/usr/bin:/bin"}),
-        Process(
+        ScratchProcess(
+            ["redis-server", str(tmp_path / "master.conf")], tmp_path / "master.log", {"PATH": "/usr/bin:/bin"}
+        ),
+        ScratchProcess(
             ["redis-server", str(tmp_path / "sentinel.conf"), "--sentinel"],
             tmp_path / "sentinel.log",
             {"PATH": "/usr/bin:/bin"},
@@ -84,7 +86,7 @@ def _pings(place: str, port: int) -> bool:
 def test_9_three_masters_are_three_sets_with_a_third_of_the_data_each(target: Target) -> None:
     """The Redis masters form separate sets, each with its own part of the data."""
     sets = Redis(target).sets()
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         assert len(Sentinel(target).masters(instance)) == len(sets) >= 3, instance.name
     key = f"conformance:{secrets.token_hex(4)}"
     held = {}
@@ -283,7 +285,7 @@ def test_17_what_is_read_is_what_was_written(target: Target) -> None:
 def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> None:
     """PgPool sends every statement to the primary, and none to a standby."""
     real = primary_of(target).address
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert client.execute("PGPOOL SHOW load_balance_mode").fetchone() == ("off",), instance.name
             answered = {client.execute("SELECT host(inet_server_addr())").fetchone() for _ in range(10)}
@@ -293,7 +295,7 @@ def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> N
 @pytest.mark.confirms_defect(20)
 def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> None:
     """Known defect of the design: the documented Redis health check fails, because it sends no password."""
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         with pytest.raises(AuthenticationError), connect(instance.address, instance.port, password=None) as asked:
             asked.ping()
         with Redis(target).client(instance) as knows:

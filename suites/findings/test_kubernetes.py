@@ -27,7 +27,7 @@ REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
 @pytest.mark.parametrize("component", REPLICATED)
 def test_11_a_disruption_budget_protects(target: Target, component: str) -> None:
     """A disruption budget allows only one pod to be evicted at a time."""
-    budgets = cluster.listed(target, "apis/policy/v1:poddisruptionbudgets")
+    budgets = cluster.list_objects(target, "apis/policy/v1:poddisruptionbudgets")
     its_budgets = [one for one in budgets if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component]
     assert sum(one["status"]["expectedPods"] for one in its_budgets) == len(target.instances(component))
     for one in its_budgets:  # Redis has one per set

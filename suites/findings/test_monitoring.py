@@ -16,9 +16,9 @@ import pytest
 
 from blinkchamber.components.monitoring import Prometheus
 from blinkchamber.components.vault import HOST, Vault
-from blinkchamber.conformance.exposure import deployed
-from blinkchamber.conformance.metrics_page import fires, names, samples
-from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults
+from blinkchamber.conformance.exposure import instances_or_skip
+from blinkchamber.conformance.metrics_page import samples, series_names, zero_samples
+from blinkchamber.conformance.scratch import ScratchProcess, ScratchVault, random_loopback_address, scratch_vaults
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
@@ -57,7 +57,7 @@ def scraped(target: Target, instance: Instance) -> str:
 @pytest.fixture(scope="module")
 def sealed() -> Iterator[ScratchVault]:
     """Yield a server that was initialised with key shares but not unsealed."""
-    with vaults() as made:
+    with scratch_vaults() as made:
         server = made.make("sealed").start(unseal=False)
         server.initialise()
         yield server
@@ -66,7 +66,7 @@ def sealed() -> Iterator[ScratchVault]:
 @pytest.fixture(scope="module")
 def unsealed() -> Iterator[ScratchVault]:
     """Yield a server that leads."""
-    with vaults() as made:
+    with scratch_vaults() as made:
         server = made.make("unsealed").start()
         server.initialise()
         yield server
@@ -88,12 +88,12 @@ def highest(page: str) -> float:
 def test_5_the_alert_called_vault_unsealed_fires_when_vault_is_sealed(sealed: ScratchVault) -> None:
     """Known defect of the design: the alert named VaultUnsealed fires when Vault is sealed."""
     assert sealed.ask("GET", "sys/seal-status").json()["sealed"] is True
-    assert fires(sealed.metrics(), "vault_core_unsealed") != []
+    assert zero_samples(sealed.metrics(), "vault_core_unsealed") != []
 
 
 def test_5_every_node_of_the_platform_says_that_it_is_unsealed(target: Target) -> None:
     """The metrics of every Vault server show that it is unsealed."""
-    for instance in deployed(target, "vault"):
+    for instance in instances_or_skip(target, "vault"):
         assert highest(scraped(target, instance)) == 1.0, instance.name
 
 
@@ -109,8 +109,8 @@ def test_5_the_platform_has_the_alert_under_both_names(prometheus: Prometheus) -
 def test_6_vault_does_not_emit_all_the_names_of_the_document(target: Target) -> None:
     """Known defect of the design: Vault does not emit some of the documented metrics."""
     emitted: set[str] = set()
-    for instance in deployed(target, "vault"):
-        emitted |= names(scraped(target, instance))
+    for instance in instances_or_skip(target, "vault"):
+        emitted |= series_names(scraped(target, instance))
     assert {"vault_core_ha_mode", "vault_raft_storage_is_leader"} & emitted == set()
     assert {"vault_core_active", "vault_core_unsealed"} <= emitted
     assert DOCUMENTS["vault"] - emitted, "every name of the document exists: remove the finding"
@@ -124,7 +124,7 @@ def exporter(program: str) -> str:
     return place
 
 
-def page_of(process: Process, place: str) -> str:
+def page_of(process: ScratchProcess, place: str) -> str:
     """Wait until the exporter answers and return its page."""
 
     def answer() -> str:
@@ -137,7 +137,7 @@ def page_of(process: Process, place: str) -> str:
 @pytest.mark.confirms_defect(6)
 def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Path) -> None:
     """Known defect of the design: the PostgreSQL exporter does not use the documented metric names."""
-    server, place = target.instances("postgresql")[0], f"{address()}:9187"
+    server, place = target.instances("postgresql")[0], f"{random_loopback_address()}:9187"
     command = [exporter("prometheus-postgres-exporter"), f"--web.listen-address={place}"]
     write_private(tmp_path / "password", target.secret("pgpool-password").encode())
     variables = {
@@ -146,9 +146,9 @@ def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Pat
         "DATA_SOURCE_USER": "pgpool",
         "DATA_SOURCE_PASS_FILE": str(tmp_path / "password"),
     }
-    process = Process(command, tmp_path / "log", variables)
+    process = ScratchProcess(command, tmp_path / "log", variables)
     try:
-        emitted = names(page_of(process, place))
+        emitted = series_names(page_of(process, place))
     finally:
         process.stop()
     assert DOCUMENTS["postgresql"] & emitted == set()
@@ -158,7 +158,7 @@ def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Pat
 @pytest.mark.confirms_defect(6)
 def test_6_the_redis_exporter_has_other_names(target: Target, tmp_path: Path) -> None:
     """Known defect of the design: the Redis exporter does not use some of the documented metric names."""
-    server, place = target.instances("redis")[0], f"{address()}:9121"
+    server, place = target.instances("redis")[0], f"{random_loopback_address()}:9121"
     ca_file = os.environ.get(TRUSTED_CA)
     uri = f"redis{'s' if ca_file else ''}://{server.address}:{server.port}"
     write_private(tmp_path / "passwords.json", json.dumps({uri: target.secret("redis-password")}).encode())
@@ -169,14 +169,14 @@ def test_6_the_redis_exporter_has_other_names(target: Target, tmp_path: Path) ->
         f"-web.listen-address={place}",
         *([f"-tls-ca-cert-file={ca_file}"] if ca_file else []),
     ]
-    process = Process(command, tmp_path / "log", {"PATH": os.environ["PATH"]})
+    process = ScratchProcess(command, tmp_path / "log", {"PATH": os.environ["PATH"]})
     try:
         page = page_of(process, place)
     finally:
         process.stop()
     assert [one.value for one in samples(page, "redis_up")] == [1.0], "the exporter did not reach the server"
-    assert DOCUMENTS["redis"] & names(page) == set()
-    assert {"redis_memory_used_bytes", "redis_connected_clients"} <= names(page)
+    assert DOCUMENTS["redis"] & series_names(page) == set()
+    assert {"redis_memory_used_bytes", "redis_connected_clients"} <= series_names(page)
 
 
 def test_6_on_the_platform_every_name_of_the_document_has_data(prometheus: Prometheus) -> None:
@@ -193,11 +193,11 @@ def test_7_a_dead_server_has_no_sample_and_the_alert_never_fires(sealed: Scratch
     Test the same server sealed, then dead. Only the failed scrape (`up`) shows that it is dead.
     """
     page = sealed.metrics()
-    assert fires(page, "vault_core_unsealed") != []
+    assert zero_samples(page, "vault_core_unsealed") != []
     sealed.stop()
     with pytest.raises(httpx.HTTPError):
         sealed.metrics()
-    assert fires("", "vault_core_unsealed") == []
+    assert zero_samples("", "vault_core_unsealed") == []
     sealed.start(unseal=False)
 
 
@@ -220,7 +220,7 @@ def test_7_this_suite_takes_no_answer_for_an_answer(target: Target) -> None:
 
     Roles are queried: an address without a server has no role and is not healthy.
     """
-    gone = Instance("vault-9", "vault", 9, address(), 8200, "nowhere")
+    gone = Instance("vault-9", "vault", 9, random_loopback_address(), 8200, "nowhere")
     assert (Vault(target).role(gone), Vault(target).healthy(gone)) == ("", False)
 
 
@@ -233,7 +233,7 @@ def test_19_an_unsealed_server_also_says_it_is_sealed(unsealed: ScratchVault) ->
     """
     page = unsealed.metrics()
     assert unsealed.ask("GET", "sys/seal-status").json()["sealed"] is False
-    assert [one.labels.get("cluster") for one in fires(page, "vault_core_unsealed")] == [""]
+    assert [one.labels.get("cluster") for one in zero_samples(page, "vault_core_unsealed")] == [""]
     values = [one.value for one in samples(page, "vault_core_unsealed") if one.labels.get("cluster")]
     assert values == [1.0]
 

@@ -14,9 +14,9 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault
-from blinkchamber.conformance.exposure import deployed, does_not_apply, inside
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
 from blinkchamber.conformance.fresh_vault import vault_as
-from blinkchamber.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
+from blinkchamber.conformance.scratch import UNUSED_ADDRESS, ScratchVault, ScratchVaultFactory, scratch_vaults
 from blinkchamber.conformance.wire import wire
 from blinkchamber.local import preflight
 from chaosblink.components import https
@@ -31,14 +31,14 @@ DOCUMENTS_POLICY = 'path "secret/data/postgres/*" {\n  capabilities = ["read"]\n
 
 
 @pytest.fixture(scope="module")
-def scratch() -> Iterator[Vaults]:
+def scratch() -> Iterator[ScratchVaultFactory]:
     """Yield scratch servers with one CA, and stop them after the module."""
-    with vaults() as made:
+    with scratch_vaults() as made:
         yield made
 
 
 @pytest.fixture(scope="module")
-def lone(scratch: Vaults) -> ScratchVault:
+def lone(scratch: ScratchVaultFactory) -> ScratchVault:
     """Return an initialised, unsealed server with a secret at the document's path."""
     server = scratch.make("lone").start()
     server.initialise()
@@ -86,7 +86,7 @@ EOT
 }}
 """
     )
-    command = [str(preflight.bao()), "agent", f"-config={agent_folder}/agent.hcl", "-log-level=warn"]
+    command = [str(preflight.openbao_path()), "agent", f"-config={agent_folder}/agent.hcl", "-log-level=warn"]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=20)
     rendered = agent_folder / "rendered"
     return done.returncode, done.stdout + done.stderr, rendered.read_text().strip() if rendered.exists() else ""
@@ -139,33 +139,33 @@ def test_2_a_template_picks_the_key(lone: ScratchVault, tmp_path: Path) -> None:
 
 def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
     """Identity nodes get their database password through a Vault Agent template."""
-    for instance in deployed(target, "identity"):
+    for instance in instances_or_skip(target, "identity"):
         try:
-            agent = inside(target, instance, ["sh", "-c", 'cat "$DATA/agent.hcl"'])
+            agent = run_in_instance(target, instance, ["sh", "-c", 'cat "$DATA/agent.hcl"'])
         except PlatformError as error:
             does_not_apply(f"the injector's own agent renders the files here: {error}")
         picked = '{{ with secret "secret/data/postgres/zitadel" }}{{ .Data.data.password }}{{ end }}'
         assert picked in agent.replace('\\"', '"'), f"{instance.name} has no template for the database's password"
-        held = inside(target, instance, ["sh", "-c", 'test -s "$DATA/secrets/database-password" && echo held'])
+        held = run_in_instance(target, instance, ["sh", "-c", 'test -s "$DATA/secrets/database-password" && echo held'])
         assert held.strip() == "held", instance.name
 
 
 @pytest.mark.confirms_defect(3)
-def test_3_a_new_node_that_knows_only_vault_0_cannot_join_while_that_is_gone(scratch: Vaults) -> None:
+def test_3_a_new_node_that_knows_only_vault_0_cannot_join_while_that_is_gone(scratch: ScratchVaultFactory) -> None:
     """Known defect of the design: a new Vault server cannot join while vault-0 is down.
 
     The survivor leads all the time, so only the new node's configuration decides.
     """
     key = secrets.token_bytes(32)
     survivor, comer = scratch.make("vault-1", key), scratch.make("vault-2", key)
-    survivor.start({"vault-0": NOBODY, "vault-2": comer.address}).initialise()
+    survivor.start({"vault-0": UNUSED_ADDRESS, "vault-2": comer.address}).initialise()
     try:
-        comer.start({"vault-0": NOBODY})
+        comer.start({"vault-0": UNUSED_ADDRESS})
         with pytest.raises(Timeout):
             until(lambda: joined(comer), 6, "the new node has joined", every=0.2)
         assert survivor.ask("GET", "sys/health").status_code == 200
         comer.stop()
-        comer.start({"vault-0": NOBODY, "vault-1": survivor.address})
+        comer.start({"vault-0": UNUSED_ADDRESS, "vault-1": survivor.address})
         until(lambda: joined(comer), 30, "the new node has joined", every=0.2)
     finally:
         survivor.stop()
@@ -180,8 +180,8 @@ def joined(server: ScratchVault) -> bool:
 
 def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
     """Every Vault server is configured to join through any of the others."""
-    for instance in deployed(target, "vault"):
-        configuration = inside(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
+    for instance in instances_or_skip(target, "vault"):
+        configuration = run_in_instance(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
         addresses = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
         assert len(addresses) == len(target.instances("vault")) - 1, f"{instance.name} knows {addresses}"
         assert len(set(addresses)) == len(addresses), f"{instance.name} knows {addresses}"
@@ -189,7 +189,7 @@ def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
 
 @pytest.mark.parametrize("written", ["vault-${POD_NAME}", "vault-vault-0"])
 @pytest.mark.confirms_defect(4)
-def test_4_the_documents_node_id_is_not_the_pods_name(scratch: Vaults, written: str) -> None:
+def test_4_the_documents_node_id_is_not_the_pods_name(scratch: ScratchVaultFactory, written: str) -> None:
     """Known defect of the design: Vault's documented node id is not the pod's name.
 
     Vault does not replace ${POD_NAME} in its configuration, so all nodes would have the same id. If a start script
@@ -264,12 +264,12 @@ def kv_get(target: Target, home: Path, token: str, path: str) -> subprocess.Comp
             f"{prefix}_CACERT": str(target.ca_file),
             f"{prefix}_TLS_SERVER_NAME": HOST,
         }
-    command = [str(preflight.bao()), "kv", "get", "-field=value", path]
+    command = [str(preflight.openbao_path()), "kv", "get", "-field=value", path]
     return subprocess.run(command, env=variables, capture_output=True, text=True, check=False, timeout=30)
 
 
 @pytest.mark.confirms_defect(12)
-def test_12_without_tls_on_the_listener_a_secret_crosses_the_network_in_clear(scratch: Vaults) -> None:
+def test_12_without_tls_on_the_listener_a_secret_crosses_the_network_in_clear(scratch: ScratchVaultFactory) -> None:
     """Known defect of the design: without TLS, Vault's secrets and tokens cross the network unencrypted.
 
     Record the traffic between a client and a server with the document's listener.
@@ -294,7 +294,9 @@ def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Ta
     value, path = secrets.token_hex(16), f"chaos/wire-{secrets.token_hex(4)}"
     with vault_as(target, "chaos") as vault:
         token = vault.token
-        leaders = [instance for instance in deployed(target, "vault") if Vault(target).role(instance) == "leader"]
+        leaders = [
+            instance for instance in instances_or_skip(target, "vault") if Vault(target).role(instance) == "leader"
+        ]
         assert leaders, "no Vault leads"
         for instance in leaders:
             with (
@@ -312,7 +314,7 @@ def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Ta
 
 @lone_server
 @pytest.mark.confirms_defect(16)
-def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: Vaults, lone: ScratchVault) -> None:
+def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: ScratchVaultFactory, lone: ScratchVault) -> None:
     """Known defect of the design: a fresh Vault refuses a snapshot unless the restore is forced.
 
     A fresh Vault has its own seal key, so it accepts the snapshot only with force.
@@ -328,7 +330,7 @@ def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: Vaults, lone: Scrat
 
 
 @lone_server
-def test_16_with_the_same_seal_key_the_secrets_are_back(scratch: Vaults, lone: ScratchVault) -> None:
+def test_16_with_the_same_seal_key_the_secrets_are_back(scratch: ScratchVaultFactory, lone: ScratchVault) -> None:
     """A fresh Vault with the same seal key restores a secret from a snapshot.
 
     Test the whole procedure: save, start a fresh Vault with the same KMS (here: seal key), force restore, read.

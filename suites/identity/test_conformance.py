@@ -8,7 +8,7 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
-from blinkchamber.clients.credentials import from_vault
+from blinkchamber.clients.credentials import read_client_secret_from_vault
 from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink import components
 from chaosblink.platforms import Target
@@ -37,7 +37,9 @@ FROM eventstore.events2 WHERE aggregate_id = ANY(%(ids)s) ORDER BY "position", i
 
 def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, shared_platform: Target) -> None:
     """Logins use the client id that is stored in Vault."""
-    client_id = shared_platform.settings["zitadel"].get("generatedIds") and from_vault(shared_platform).get("client_id")
+    client_id = shared_platform.settings["zitadel"].get("generatedIds") and read_client_secret_from_vault(
+        shared_platform
+    ).get("client_id")
     if not client_id:
         does_not_apply("this platform was set up with fixed client ids")
     tokens = Login(issuer).ready(person).fetch()

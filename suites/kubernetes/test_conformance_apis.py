@@ -77,8 +77,8 @@ def test_what_is_there_was_written_with_versions_the_chart_names(target: Target)
     for version, kind in sorted(named):
         if kind in CLUSTER_WIDE:
             continue
-        for one in cluster.listed(target, f"{root(version)}:{plural(kind)}"):
-            if one["metadata"].get("labels", {}).get(chart_names.PART_OF[0]) != chart_names.PART_OF[1]:
+        for one in cluster.list_objects(target, f"{root(version)}:{plural(kind)}"):
+            if one["metadata"].get("labels", {}).get(chart_names.PART_OF_LABEL[0]) != chart_names.PART_OF_LABEL[1]:
                 continue
             written = {entry["apiVersion"] for entry in one["metadata"].get("managedFields", [])}
             odd += [f"{kind} {cluster.full_name(one)}: {other}" for other in written - {version}]

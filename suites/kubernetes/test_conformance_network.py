@@ -8,9 +8,9 @@ import socket
 import pytest
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster.release_listing import PORTS
+from blinkchamber.cluster.release_listing import DEFAULT_PORTS
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import deployed, inside
+from blinkchamber.conformance.exposure import instances_or_skip, run_in_instance
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import is_pod_ready
@@ -32,7 +32,7 @@ def test_every_namespace_denies_by_default(target: Target) -> None:
     for namespace in chart_names.PLATFORM_NAMESPACES:
         whole = [
             one["metadata"]["name"]
-            for one in cluster.listed(target, POLICIES, (namespace,))
+            for one in cluster.list_objects(target, POLICIES, (namespace,))
             if not one["spec"]["podSelector"]
             and "Ingress" in one["spec"]["policyTypes"]
             and not one["spec"].get("ingress")
@@ -40,12 +40,12 @@ def test_every_namespace_denies_by_default(target: Target) -> None:
         assert len(whole) == 1, f"{namespace}: {whole}"
 
 
-@pytest.mark.parametrize("component", PORTS)
+@pytest.mark.parametrize("component", DEFAULT_PORTS)
 def test_a_policy_of_its_own_says_who_reaches(target: Target, component: str) -> None:
     """A network policy says which clients may connect."""
     its_policies = [
         one
-        for one in cluster.listed(target, POLICIES)
+        for one in cluster.list_objects(target, POLICIES)
         if one["spec"]["podSelector"].get("matchLabels", {}).get(COMPONENT_LABEL) == component
     ]
     assert len(its_policies) == 1, [one["metadata"]["name"] for one in its_policies]
@@ -70,8 +70,14 @@ def reached(address: str, port: int) -> bool:
 def enforced(target: Target) -> None:
     """Skip tests of forbidden connections if a pod can be reached although deny-by-default forbids it."""
     with cluster.api_client(target) as client:
-        pod = client.get(f"/api/v1/namespaces/identity/pods/{chart_names.STRANGER}").raise_for_status().json()
-    assert is_pod_ready(pod), f"{chart_names.STRANGER} does not listen, so a failed connection would prove nothing"
+        pod = (
+            client.get(f"/api/v1/namespaces/identity/pods/{chart_names.UNPRIVILEGED_TEST_POD}")
+            .raise_for_status()
+            .json()
+        )
+    assert is_pod_ready(pod), (
+        f"{chart_names.UNPRIVILEGED_TEST_POD} does not listen, so a failed connection would prove nothing"
+    )
     if reached(pod["status"]["podIP"], LISTENING):
         pytest.skip(
             "this cluster's network does not enforce NetworkPolicies: a pod was reached in spite of deny-by-default"
@@ -115,7 +121,7 @@ def more_ports(target: Target, component: str) -> list[int]:
 def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
     """An unrelated pod can reach only the public ports."""
     known = places(target)
-    where = ("identity", chart_names.STRANGER, "stranger")
+    where = ("identity", chart_names.UNPRIVILEGED_TEST_POD, "stranger")
     command = ["python", "-c", TRIES, json.dumps(list(known))]
     found = json.loads(output_of(cluster.as_release(target).api, where, command, within=30))
     public = {(name, port) for name, ports in OPEN_TO_ALL.items() if target.instances(name) for port in ports}
@@ -125,7 +131,7 @@ def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
 @pytest.mark.usefixtures("enforced")
 def test_the_suite_reaches_no_port_that_is_not_meant_for_it(target: Target) -> None:
     """Our test clients can reach Vault's API, but not its Raft port."""
-    for instance in deployed(target, "vault"):
+    for instance in instances_or_skip(target, "vault"):
         assert reached(instance.address, instance.port), f"{instance.name} cannot be reached"
         assert not reached(instance.address, 8201), f"{instance.name}: the Raft port is open to more than its peers"
 
@@ -141,5 +147,5 @@ def test_databases_reach_nothing_outside_their_namespace(target: Target, compone
     outside = target.instances("edge")[0]
     speaker = target.instances(component)[-1]
     script = 'timeout 3 bash -c "</dev/tcp/$0/$1" 2>/dev/null && echo reached || echo not'
-    assert inside(target, speaker, ["sh", "-c", script, peer.address, str(peer.port)]).strip() == "reached"
-    assert inside(target, speaker, ["sh", "-c", script, outside.address, "443"]).strip() == "not"
+    assert run_in_instance(target, speaker, ["sh", "-c", script, peer.address, str(peer.port)]).strip() == "reached"
+    assert run_in_instance(target, speaker, ["sh", "-c", script, outside.address, "443"]).strip() == "not"

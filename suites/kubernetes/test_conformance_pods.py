@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster.release_listing import PORTS
-from blinkchamber.components.identity import runs_program
+from blinkchamber.cluster.release_listing import DEFAULT_PORTS
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import deployed, does_not_apply
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
@@ -29,7 +29,11 @@ HUNG_EDGE_S = 20
 
 def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the name and the server's container of each pod of a component."""
-    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == component]
+    found = [
+        pod
+        for pod in cluster.running_server_pods(target)
+        if pod["metadata"]["labels"].get(COMPONENT_LABEL) == component
+    ]
     assert found, f"no pod of {component} runs"
     return [
         (cluster.full_name(pod), next(box for box in pod["spec"]["containers"] if box["name"] == component))
@@ -42,25 +46,29 @@ def test_every_instance_carries_the_platforms_label(target: Target) -> None:
 
     `kubectl get pods -A -l app.kubernetes.io/part-of=blinkchamber-platform` must show all instances.
     """
-    label, value = chart_names.PART_OF
+    label, value = chart_names.PART_OF_LABEL
     labelled = {
-        pod["metadata"]["name"] for pod in cluster.pods(target) if pod["metadata"]["labels"].get(label) == value
+        pod["metadata"]["name"]
+        for pod in cluster.platform_pods(target)
+        if pod["metadata"]["labels"].get(label) == value
     }
     assert {instance.name for instance in target.instances()} - labelled == set()
 
 
 def test_every_pod_of_the_platforms_namespaces_carries_it_too(target: Target) -> None:
     """Every pod in the platform's namespaces has the platform's label."""
-    label, value = chart_names.PART_OF
-    assert [cluster.full_name(p) for p in cluster.pods(target) if p["metadata"]["labels"].get(label) != value] == []
+    label, value = chart_names.PART_OF_LABEL
+    assert [
+        cluster.full_name(p) for p in cluster.platform_pods(target) if p["metadata"]["labels"].get(label) != value
+    ] == []
 
 
 def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) -> None:
     """Every container has requests and limits for CPU and memory."""
     lacking = [
         f"{cluster.full_name(pod)} {box['name']}: {kind} {what}"
-        for pod in cluster.pods(target)
-        for box in cluster.containers(pod)
+        for pod in cluster.platform_pods(target)
+        for box in cluster.containers_of(pod)
         for kind in ("requests", "limits")
         for what in ("cpu", "memory")
         if what not in box.get("resources", {}).get(kind, {})
@@ -68,11 +76,11 @@ def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) 
     assert lacking == []
 
 
-@pytest.mark.parametrize("component", PORTS)
+@pytest.mark.parametrize("component", DEFAULT_PORTS)
 def test_requests_and_limits_are_those_of_the_values(target: Target, component: str) -> None:
     """Resource requests and limits match the chart's values."""
     usual, own = target.settings["resources"], target.settings["servers"].get(component, {})
-    size = "zitadel" if component == "identity" and runs_program(target.settings) else component
+    size = "zitadel" if component == "identity" and runs_real_zitadel(target.settings) else component
     if component in ("vault", "backup") and is_hashicorp(target.settings):
         size = "hashicorp"
     wanted = own.get("resources") or usual.get(size, usual["server"])
@@ -80,7 +88,7 @@ def test_requests_and_limits_are_those_of_the_values(target: Target, component: 
         assert box["resources"] == wanted, name
 
 
-@pytest.mark.parametrize("component", PORTS)
+@pytest.mark.parametrize("component", DEFAULT_PORTS)
 def test_probes_ask_the_server(target: Target, component: str) -> None:
     """Pods have startup, readiness and liveness probes with suitable timing."""
     for name, box in servers(target, component):
@@ -97,10 +105,10 @@ def test_probes_ask_the_server(target: Target, component: str) -> None:
 def by_workload(target: Target) -> dict[tuple[str, str], dict[str, str]]:
     """Return the nodes of all pods, by namespace and name of their workload."""
     found: dict[tuple[str, str], dict[str, str]] = defaultdict(dict)
-    for pod in cluster.serving(target):
+    for pod in cluster.running_server_pods(target):
         metadata = pod["metadata"]
         found[metadata["namespace"], metadata["labels"][cluster.NAME]][metadata["name"]] = pod["spec"]["nodeName"]
-    assert len(found) >= len([name for name in PORTS if target.instances(name)])
+    assert len(found) >= len([name for name in DEFAULT_PORTS if target.instances(name)])
     return found
 
 
@@ -120,7 +128,7 @@ def test_no_two_of_up_to_three_pods_share_a_node(target: Target) -> None:
 def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> None:
     """A Redis master and its replica run on different nodes."""
     places = defaultdict(list)
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         places[instance.ordinal].append(instance.node)
     assert places
     assert {number: nodes for number, nodes in places.items() if len(set(nodes)) < len(nodes)} == {}
@@ -136,7 +144,7 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
         ).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
     assert suites
-    intruders = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
+    intruders = [pod for pod in cluster.running_server_pods(target) if pod["spec"]["nodeName"] in suites]
     assert [
         cluster.full_name(pod) for pod in intruders if pod["metadata"]["labels"].get(COMPONENT_LABEL) != "edge"
     ] == []
@@ -144,7 +152,7 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
 
 def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:
     """Every node that runs a server also runs an edge."""
-    edges = {instance.node for instance in deployed(target, "edge")}
+    edges = {instance.node for instance in instances_or_skip(target, "edge")}
     with cluster.api_client(target) as client:
         service = client.get("/api/v1/namespaces/ingress/services/edge").raise_for_status().json()
     if service["spec"].get("trafficDistribution") != "PreferSameNode":
@@ -157,11 +165,13 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
 
     No root (except Postfix), no capabilities, no privilege escalation, and a read-only root file system.
     """
-    for pod in cluster.pods(target):
+    for pod in cluster.platform_pods(target):
         whole = pod["spec"].get("securityContext", {})
-        for box in cluster.containers(pod):
+        for box in cluster.containers_of(pod):
             name, mine = f"{cluster.full_name(pod)} {box['name']}", box.get("securityContext", {})
-            as_root = pod["metadata"]["labels"].get("app.kubernetes.io/component") in chart_names.STARTS_AS_ROOT
+            as_root = (
+                pod["metadata"]["labels"].get("app.kubernetes.io/component") in chart_names.NAMESPACES_ALLOWING_ROOT
+            )
             assert mine.get("runAsNonRoot", whole.get("runAsNonRoot")) is not as_root, name
             assert mine.get("allowPrivilegeEscalation") is False, name
             assert mine.get("readOnlyRootFilesystem") is True, name
@@ -176,5 +186,5 @@ def test_no_namespace_of_the_platform_admits_more(target: Target) -> None:
     with cluster.api_client(target) as client:
         for namespace in chart_names.PLATFORM_NAMESPACES:
             labels = client.get(f"/api/v1/namespaces/{namespace}").raise_for_status().json()["metadata"]["labels"]
-            admits = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"
+            admits = "baseline" if namespace in chart_names.NAMESPACES_ALLOWING_ROOT.values() else "restricted"
             assert labels.get("pod-security.kubernetes.io/enforce") == admits, namespace

@@ -9,8 +9,8 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import cert_manager
-from blinkchamber.cluster.generated import CERTIFICATES, SECRETS_BY_NAMESPACE, SERVERS
-from blinkchamber.cluster.release_listing import PART_OF, PORTS
+from blinkchamber.cluster.generated import CERTIFICATES, OPTIONAL_SERVERS, SECRETS_BY_NAMESPACE
+from blinkchamber.cluster.release_listing import DEFAULT_PORTS, RELEASE_SELECTOR
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import component_parameters, does_not_apply, has_token
 from chaosblink.platforms import PlatformError, Target
@@ -57,25 +57,25 @@ REVIEWS = {
 HOOKS = {(verb, "admissionregistration.k8s.io/mutatingwebhookconfigurations", "*") for verb in ("get", "list", "watch")}
 NEEDED: dict[tuple[str, str], set[Right]] = {
     ("blinkchamber/vault-setup", "blinkchamber"): {(verb, "/secrets", "vault-init") for verb in ("get", "patch")},
-    ("blinkchamber/vault-setup", "chaosblink"): {("patch", "/secrets", chart_names.SECRETS)},
+    ("blinkchamber/vault-setup", "chaosblink"): {("patch", "/secrets", chart_names.PASSWORDS_SECRET)},
     ("ingress/edge", "identity"): {("watch", "discovery.k8s.io/endpointslices", "*")},
 }
 """Necessary rights by account and namespace."""
 for namespace in SECRETS_BY_NAMESPACE:
     changed = {
-        ("/configmaps", chart_names.CA),
+        ("/configmaps", chart_names.CA_CONFIG_MAP),
         *(("/secrets", name) for place, name, _ in CERTIFICATES if place == namespace),
-        *(("/secrets", cert_manager.ISSUER) for place in cert_manager.NAMESPACES if place == namespace),
+        *(("/secrets", cert_manager.ISSUER_SECRET) for place in cert_manager.NAMESPACES if place == namespace),
     }
     NEEDED["blinkchamber/certificates", namespace] = {
         (verb, *component_parameters) for verb in ("get", "patch") for component_parameters in changed
     }
-NEEDED["blinkchamber/certificates", "blinkchamber"].add(("patch", "apps/deployments", chart_names.INJECTOR))
+NEEDED["blinkchamber/certificates", "blinkchamber"].add(("patch", "apps/deployments", chart_names.INJECTOR_DEPLOYMENT))
 NEEDED_EVERYWHERE = {
     "blinkchamber/vault": REVIEWS,
     "blinkchamber/vault-agent-injector": HOOKS,
     "blinkchamber/certificates": {
-        ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", chart_names.INJECTOR)
+        ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", chart_names.INJECTOR_DEPLOYMENT)
     },
 }
 TOKENS_ARE_FOR = {"vault", "vault-agent-injector", "vault-setup", "certificates", "edge"}
@@ -87,7 +87,7 @@ def token_of(target: Target, account: str) -> str:
     try:
         return cluster.as_release(target).account_token(namespace, name)
     except PlatformError as error:
-        if name in ("platform-test", *SERVERS) and "nothing found" in str(error):
+        if name in ("platform-test", *OPTIONAL_SERVERS) and "nothing found" in str(error):
             does_not_apply(
                 "this release has no such account: its component is disabled, or the chart's test was not run"
             )
@@ -96,8 +96,10 @@ def token_of(target: Target, account: str) -> str:
 
 def test_no_account_is_left_out_here(target: Target) -> None:
     """Our checks of permissions cover every service account."""
-    found = {cluster.full_name(one) for one in cluster.listed(target, "api/v1:serviceaccounts")}
-    further = {f"{server['namespace']}/{name}" for name, server in SERVERS.items()}  # only if the component is enabled
+    found = {cluster.full_name(one) for one in cluster.list_objects(target, "api/v1:serviceaccounts")}
+    further = {
+        f"{server['namespace']}/{name}" for name, server in OPTIONAL_SERVERS.items()
+    }  # only if the component is enabled
     assert (found - further) | {"database/platform-test"} == set(ACCOUNTS) - further
 
 
@@ -211,20 +213,22 @@ def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
 
     Only the pods above and identity's init container use a token.
     """
-    for pod in cluster.pods(target):
+    for pod in cluster.platform_pods(target):
         tokens = {
             volume["name"]
             for volume in pod["spec"].get("volumes", [])
             for source in volume.get("projected", {}).get("sources", [])
             if "serviceAccountToken" in source
         }
-        for box in cluster.containers(pod):
+        for box in cluster.containers_of(pod):
             mounted = tokens & {mount["name"] for mount in box.get("volumeMounts", [])}
             allowed = pod["spec"]["serviceAccountName"] in TOKENS_ARE_FOR or box["name"] == "vault-agent-init"
             assert allowed or not mounted, f"{cluster.full_name(pod)} {box['name']}: {sorted(mounted)}"
 
 
-@pytest.mark.parametrize("component", component_parameters(name for name in PORTS if name not in TOKENS_ARE_FOR))
+@pytest.mark.parametrize(
+    "component", component_parameters(name for name in DEFAULT_PORTS if name not in TOKENS_ARE_FOR)
+)
 def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str) -> None:
     """No Kubernetes token is present inside the running container."""
     found = {instance.name: has_token(target, instance) for instance in target.instances(component)}
@@ -235,9 +239,9 @@ def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str
 def test_no_role_of_the_platform_names_everything(target: Target) -> None:
     """No Kubernetes role of the platform uses a wildcard."""
     group = "apis/rbac.authorization.k8s.io/v1"
-    roles = cluster.listed(target, f"{group}:roles")
+    roles = cluster.list_objects(target, f"{group}:roles")
     with cluster.api_client(target) as client:
-        selector = {"labelSelector": PART_OF}
+        selector = {"labelSelector": RELEASE_SELECTOR}
         roles += client.get(f"/{group}/clusterroles", params=selector).raise_for_status().json()["items"]
     assert roles
     for role in roles:

@@ -23,7 +23,11 @@ PLACE = "/vault/secrets"
 
 def identitys(target: Target) -> list[dict[str, Any]]:
     """Return identity's pods, which get their secrets from the injector."""
-    found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "identity"]
+    found = [
+        pod
+        for pod in cluster.running_server_pods(target)
+        if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "identity"
+    ]
     assert found
     return found
 
@@ -48,8 +52,8 @@ def test_identity_mounts_no_secret_of_kubernetes(target: Target) -> None:
 
 def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
     """No container gets a Kubernetes Secret as an environment variable."""
-    for pod in cluster.pods(target):
-        for box in cluster.containers(pod):
+    for pod in cluster.platform_pods(target):
+        for box in cluster.containers_of(pod):
             given = [one for one in box.get("env", []) if "secretKeyRef" in one.get("valueFrom", {})]
             given += [one for one in box.get("envFrom", []) if "secretRef" in one]
             assert given == [], f"{cluster.full_name(pod)} {box['name']}"
@@ -58,16 +62,18 @@ def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
 def test_no_secret_is_in_a_config_map(target: Target) -> None:
     """No ConfigMap contains a secret."""
     secrets = exposure.secret_forms(target)
-    maps = cluster.listed(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
+    maps = cluster.list_objects(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
     assert len(maps) > len(chart_names.PLATFORM_NAMESPACES)
-    found = {cluster.full_name(one): exposure.named_in(_text(one), secrets) for one in maps}
+    found = {cluster.full_name(one): exposure.secrets_named_in(_text(one), secrets) for one in maps}
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 
 
 def test_no_secret_is_in_what_the_api_says_of_a_pod(target: Target) -> None:
     """No pod's specification or status contains a secret."""
     secrets = exposure.secret_forms(target)
-    found = {cluster.full_name(pod): exposure.named_in(_text(pod), secrets) for pod in cluster.pods(target)}
+    found = {
+        cluster.full_name(pod): exposure.secrets_named_in(_text(pod), secrets) for pod in cluster.platform_pods(target)
+    }
     assert found
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 
@@ -93,12 +99,12 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
     secrets = exposure.secret_forms(target)
     read, found = 0, {}
     with cluster.api_client(target) as client:
-        for pod in cluster.pods(target):
-            for box in cluster.containers(pod):
+        for pod in cluster.platform_pods(target):
+            for box in cluster.containers_of(pod):
                 place = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/log"
                 answer = client.get(place, params={"container": box["name"]}).raise_for_status()
                 read += len(answer.content)
-                if leaked := exposure.named_in(answer.content, secrets):
+                if leaked := exposure.secrets_named_in(answer.content, secrets):
                     found[f"{cluster.full_name(pod)} {box['name']}"] = leaked
     assert read > 0
     assert found == {}
@@ -107,13 +113,17 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
     """The Vault Agent Injector's environment contains no secret."""
     secrets = exposure.secret_forms(target)
-    pods = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "injector"]
+    pods = [
+        pod
+        for pod in cluster.running_server_pods(target)
+        if pod["metadata"]["labels"].get(COMPONENT_LABEL) == "injector"
+    ]
     assert pods
     for pod in pods:
         place = (pod["metadata"]["namespace"], pod["metadata"]["name"], "injector")
         environment = output_of(cluster.as_release(target).api, place, ["cat", "/proc/1/environ"])
         assert "AGENT_INJECT_VAULT_ADDR=" in environment
-        assert exposure.named_in(environment.encode(), secrets) == [], cluster.full_name(pod)
+        assert exposure.secrets_named_in(environment.encode(), secrets) == [], cluster.full_name(pod)
 
 
 def logged_in(target: Target, role: str, account: str) -> tuple[int, dict[str, Any]]:

@@ -15,9 +15,15 @@ from pathlib import Path
 import psutil
 import pytest
 
-from blinkchamber.clients.mail import CLIENT, compose, id_of, recognise, trust
+from blinkchamber.clients.mail import (
+    CLIENT_HOST_NAME,
+    compose_mail,
+    id_checked_against_digest,
+    id_in_header,
+    mail_tls_context,
+)
 from blinkchamber.components.mail import HOST, IMAP, POP3, STARTTLS, SUBMISSION
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import instances_or_skip
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.postgresql import libpq
@@ -35,11 +41,13 @@ class Mail:
 
     def __init__(self, target: Target, front: Instance) -> None:
         self.front, self.password = front, target.secret("user-password")
-        self.target, self._trust = target, trust(str(target.ca_file))
+        self.target, self._trust = target, mail_tls_context(str(target.ca_file))
 
     def submission(self, person: str = "") -> smtplib.SMTP:
         """Return a connection for sending, logged in if a user is given."""
-        client = smtplib.SMTP_SSL(self.front.address, SUBMISSION, CLIENT, timeout=WITHIN_S, context=self._trust)
+        client = smtplib.SMTP_SSL(
+            self.front.address, SUBMISSION, CLIENT_HOST_NAME, timeout=WITHIN_S, context=self._trust
+        )
         client.ehlo()
         if person:
             client.login(person, self.password)
@@ -47,7 +55,7 @@ class Mail:
 
     def starttls(self) -> smtplib.SMTP:
         """Return a connection that starts without TLS."""
-        return smtplib.SMTP(self.front.address, STARTTLS, CLIENT, timeout=WITHIN_S)
+        return smtplib.SMTP(self.front.address, STARTTLS, CLIENT_HOST_NAME, timeout=WITHIN_S)
 
     def secure(self, client: smtplib.SMTP) -> None:
         """Switch to TLS."""
@@ -122,15 +130,15 @@ def test_a_mail_arrives_unchanged(mailfront: Mail, way: str) -> None:
             mailfront.secure(client)
         client.login(SENDER, mailfront.password)
         assert client.mail(SENDER)[0] == client.rcpt(RECIPIENT)[0] == 250
-        assert client.data(compose("conformance", identity, SENDER, RECIPIENT))[0] == 250
-    assert recognise(mailfront.arrived(identity)) == identity
+        assert client.data(compose_mail("conformance", identity, SENDER, RECIPIENT))[0] == 250
+    assert id_checked_against_digest(mailfront.arrived(identity)) == identity
 
 
 def test_a_mail_is_read_by_pop3(mailfront: Mail) -> None:
     """A mail can be fetched with POP3."""
     identity, person = new(), f"user-32@{DOMAIN}"
     with mailfront.submission(SENDER) as client:
-        client.sendmail(SENDER, person, compose("conformance", identity, SENDER, person))
+        client.sendmail(SENDER, person, compose_mail("conformance", identity, SENDER, person))
 
     def received() -> list[str]:
         client = mailfront.pop(person)
@@ -138,7 +146,7 @@ def test_a_mail_is_read_by_pop3(mailfront: Mail) -> None:
             mails = [b"\r\n".join(client.retr(n + 1)[1]) + b"\r\n" for n in range(client.stat()[0])]
         finally:
             client.quit()
-        return [recognise(mail) for mail in mails if id_of(mail) == identity]
+        return [id_checked_against_digest(mail) for mail in mails if id_in_header(mail) == identity]
 
     until(received, WITHIN_S, "the mail is read by POP3", every=0.2)
     assert received() == [identity]
@@ -266,7 +274,7 @@ def connected(target: Target, instance: Instance) -> Iterator[str]:
 @pytest.mark.only_on("local", "its configuration is on another machine")
 def test_postfix_has_nothing_to_send_mail_away_with(mailfront: Mail) -> None:
     """Postfix has no service that could deliver mail outside the platform."""
-    for instance in deployed(mailfront.target, "postfix"):
+    for instance in instances_or_skip(mailfront.target, "postfix"):
         services = mailfront.target.state / "instances" / instance.name / "data" / "etc" / "master.cf"
         commands = [line.split()[-1] for line in services.read_text().splitlines() if not line.startswith("#")]
         assert "lmtp" in commands

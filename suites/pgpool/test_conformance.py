@@ -10,9 +10,9 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
-from blinkchamber.components.pgpool import UP, Pgpool
+from blinkchamber.components.pgpool import UP_STATUSES, Pgpool
 from blinkchamber.components.postgresql import Postgresql
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import instances_or_skip
 from chaosblink.platforms import Target, server_name_at
 
 NOTICED_WITHIN_S = 1.0
@@ -52,7 +52,7 @@ def test_every_pgpool_sees_every_server(target: Target) -> None:
     This includes the standbys: PgPool does not use them, but finds the next primary among them.
     """
     servers = target.instances("postgresql")
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with Pgpool(target).client(instance) as asked:
             nodes = asked.cursor(row_factory=dict_row).execute("SHOW pool_nodes").fetchall()
         seen = {server_name_at(servers, node["hostname"]) for node in nodes if node["pg_status"] == "up"}
@@ -64,8 +64,8 @@ def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
 
     PgPool 4.3 ends all sessions whenever a server that it uses is lost or returns.
     """
-    for instance in deployed(target, "pgpool"):
-        used = [node["hostname"] for node in Pgpool(target).nodes(instance) if node["status"] in UP]
+    for instance in instances_or_skip(target, "pgpool"):
+        used = [node["hostname"] for node in Pgpool(target).nodes(instance) if node["status"] in UP_STATUSES]
         assert [server_name_at(target.instances("postgresql"), host) for host in used] == [
             server_name_at(target.instances("postgresql"), primary_address(target))
         ], instance.name
@@ -74,7 +74,7 @@ def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
 def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> None:
     """Every PgPool knows which server is the primary."""
     real = primary_address(target)
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         nodes = Pgpool(target).nodes(instance)
         taken = [
             server_name_at(target.instances("postgresql"), node["hostname"])
@@ -87,7 +87,7 @@ def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> 
 def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
     """Writes through every PgPool reach the primary."""
     real = primary_address(target)
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         table = f"conformance_{secrets.token_hex(4)}"
         with Pgpool(target).client(instance) as client:
             client.execute(f"CREATE TABLE {table} AS SELECT host(inet_server_addr()) AS wrote".encode())
@@ -100,7 +100,7 @@ def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
 def test_reads_through_every_pgpool_are_answered_by_the_primary(target: Target) -> None:
     """Reads through every PgPool are answered by the primary."""
     real = primary_address(target)
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert {served_by(client) for _ in range(20)} == {real}, instance.name
 
@@ -113,7 +113,7 @@ def test_the_entrance_leads_to_the_primary(target: Target) -> None:
 
 def test_no_pgpool_lets_anybody_in_without_the_right_password(target: Target) -> None:
     """Every PgPool refuses a wrong password."""
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with pytest.raises(psycopg.OperationalError, match="password"):
             psycopg.connect(
                 host=instance.address,
@@ -130,7 +130,7 @@ def test_no_pgpool_decides_on_a_failover(target: Target) -> None:
 
     repmgr promotes standbys; a failover command in PgPool could promote a second one.
     """
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert client.execute("PGPOOL SHOW failover_command").fetchone() == ("",), instance.name
 
@@ -142,7 +142,7 @@ def test_a_session_an_administrator_ends_disturbs_no_other(target: Target) -> No
     """
     postgresql = Postgresql(target)
     (primary,) = [server for server in postgresql.instances() if server.address == primary_address(target)]
-    for instance in deployed(target, "pgpool"):
+    for instance in instances_or_skip(target, "pgpool"):
         with Pgpool(target).client(instance) as other:
             with Pgpool(target).client(instance) as ended, postgresql.client(primary) as administrator:
                 row = ended.execute("SELECT pg_backend_pid()").fetchone()

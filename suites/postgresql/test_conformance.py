@@ -10,7 +10,7 @@ import pytest
 from psycopg import errors
 
 from blinkchamber.components.postgresql import Postgresql
-from blinkchamber.conformance.exposure import deployed, does_not_apply
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
 from chaosblink.platforms import Instance, Target
 
 ROLES = {
@@ -218,7 +218,7 @@ def test_pgpool_sees_replication_and_no_data(target: Target) -> None:
 )
 def test_no_server_lets_anybody_in_without_the_right_password(target: Target, user: str, password: str | None) -> None:
     """PostgreSQL refuses a wrong or missing password (user {user}, password {password})."""
-    for instance in deployed(target, "postgresql"):
+    for instance in instances_or_skip(target, "postgresql"):
         with pytest.raises(psycopg.OperationalError, match=r"password authentication failed|no password supplied"):
             psycopg.connect(
                 host=instance.address,
@@ -247,7 +247,7 @@ def test_no_data_is_thrown_away_by_a_crash(target: Target) -> None:
 
     Durable commits depend on fsync, full_page_writes and synchronous_commit.
     """
-    for instance in deployed(target, "postgresql"):
+    for instance in instances_or_skip(target, "postgresql"):
         settings = dict(
             rows(
                 target,

@@ -16,6 +16,6 @@ def kubectl(target: Target, record_property: Callable[[str, object], None]) -> I
     """Yield kubectl for the selected cluster, and record the total time of the test's commands."""
     made = Kubectl(cluster.as_release(target).api.cluster)
     yield made
-    record_property("measured", round(sum(seconds for _, seconds in made.done), 2))
+    record_property("measured", round(sum(seconds for _, seconds in made.history), 2))
     record_property("unit", "s")
-    record_property("found", "; ".join(f"{command} ({seconds:.1f} s)" for command, seconds in made.done))
+    record_property("found", "; ".join(f"{command} ({seconds:.1f} s)" for command, seconds in made.history))

@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 import httpx
 import pytest
 
-from blinkchamber.cluster.release_listing import PORTS
+from blinkchamber.cluster.release_listing import DEFAULT_PORTS
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import BUDGETS, budgets, covered
+from blinkchamber.conformance.cluster import BUDGETS, disruption_budgets, pods_covered_by
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Target
@@ -60,8 +60,8 @@ class Fellows(NamedTuple):
 
 def fellows(target: Target, component: str, roles: dict[str, str]) -> Fellows:
     """Return the pods of a component's largest budget."""
-    budget = max(budgets(target, component), key=lambda one: one["status"]["expectedPods"])
-    first, *others = sorted(covered(target, budget), key=lambda pod: roles[pod["metadata"]["name"]] in LEADING)
+    budget = max(disruption_budgets(target, component), key=lambda one: one["status"]["expectedPods"])
+    first, *others = sorted(pods_covered_by(target, budget), key=lambda pod: roles[pod["metadata"]["name"]] in LEADING)
     return Fellows(first, others, budget)
 
 
@@ -71,7 +71,7 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
 
     Evict one pod of each component at the same time; the others may not be evicted until it is back.
     """
-    unserved = set(PORTS) - {one.component for one in SERVED}  # the others are tested with a frozen pod below
+    unserved = set(DEFAULT_PORTS) - {one.component for one in SERVED}  # the others are tested with a frozen pod below
     redundant = [component for component in sorted(unserved) if len(target.instances(component)) > 1]
     roles = roles_when_redundant(target)
     held = {component: fellows(target, component, roles) for component in redundant}
@@ -98,7 +98,7 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
 
 def uids(target: Target) -> set[str]:
     """Return the UIDs of the running and terminating pods."""
-    return {pod["metadata"]["uid"] for pod in cluster.serving(target)}
+    return {pod["metadata"]["uid"] for pod in cluster.running_server_pods(target)}
 
 
 def replaced(target: Target, pods: Fellows) -> bool:
@@ -106,7 +106,7 @@ def replaced(target: Target, pods: Fellows) -> bool:
     metadata = pods.budget["metadata"]
     budget = next(
         one
-        for one in cluster.listed(target, BUDGETS, (metadata["namespace"],))
+        for one in cluster.list_objects(target, BUDGETS, (metadata["namespace"],))
         if one["metadata"]["name"] == metadata["name"]
     )
     return pods.first["metadata"]["uid"] not in uids(target) and budget["status"]["disruptionsAllowed"] >= 1
@@ -114,7 +114,7 @@ def replaced(target: Target, pods: Fellows) -> bool:
 
 def addresses(target: Target, served: Served) -> set[str]:
     """Return a Service's ready endpoints."""
-    slices = cluster.listed(target, "apis/discovery.k8s.io/v1:endpointslices", (served.namespace,))
+    slices = cluster.list_objects(target, "apis/discovery.k8s.io/v1:endpointslices", (served.namespace,))
     its_slices = [
         one for one in slices if one["metadata"]["labels"].get("kubernetes.io/service-name") == served.service
     ]

@@ -48,7 +48,7 @@ def test_get_events_shows_the_newest_last(kubectl: Kubectl) -> None:
 
 def test_top_pods_shows_every_instance(target: Target, kubectl: Kubectl) -> None:
     """The command "kubectl top pods" shows every server."""
-    done = kubectl.tried("top", "pods", "-A")
+    done = kubectl.run_unchecked("top", "pods", "-A")
     if "Metrics API not available" in done.stderr:
         does_not_apply("this cluster has no metrics server")
     assert done.code == 0, done.stderr
@@ -79,7 +79,7 @@ def test_redis_answers_ping_to_whoever_knows_the_password(kubectl: Kubectl) -> N
 
     The document's command (finding 20) only gets the answer that a password is required.
     """
-    written = kubectl.tried("exec", "-n", "database", "redis-master-0", "--", "redis-cli", "ping")
+    written = kubectl.run_unchecked("exec", "-n", "database", "redis-master-0", "--", "redis-cli", "ping")
     assert "NOAUTH" in written.stdout + written.stderr
     corrected = ("sh", "-c", "REDISCLI_AUTH=$(cat /secrets/redis-password) redis-cli ping")
     assert kubectl("exec", "-n", "database", "redis-master-0", "--", *corrected).strip() == "PONG"

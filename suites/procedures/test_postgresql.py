@@ -6,7 +6,7 @@ import secrets
 
 import pytest
 
-from blinkchamber.conformance.cluster import Kubectl, Where, executing, with_secret
+from blinkchamber.conformance.cluster import Kubectl, PodAddress, exec_arguments, with_variable_from_stdin
 from chaosblink.platforms import Target
 from suites.procedures.survey import roles_when_redundant
 
@@ -25,13 +25,13 @@ class Server:
 
     def __init__(self, target: Target, kubectl: Kubectl, pod: str) -> None:
         self._kubectl = kubectl
-        self._where: Where = ("database", pod)
+        self._where: PodAddress = ("database", pod)
         self._password = target.secret("postgres-password")
 
     def __call__(self, *command: str, stdin: str = "") -> str:
         """Run a program and return its standard output; its standard input is the password's line, then `stdin`."""
-        line = with_secret("PGPASSWORD", *command)
-        return self._kubectl.inside(self._where, *line, stdin=f"{self._password}\n{stdin}", within=300)
+        line = with_variable_from_stdin("PGPASSWORD", *command)
+        return self._kubectl.run_in_pod(self._where, *line, stdin=f"{self._password}\n{stdin}", within=300)
 
     def ask(self, host: str, database: str, question: str) -> str:
         """Return the unformatted answer to a query."""
@@ -78,10 +78,12 @@ def test_the_documents_restore_by_a_standbys_address_is_refused(target: Target, 
     roles = roles_when_redundant(target)
     standby = next(i for i in target.instances("postgresql") if roles[i.name] == "standby")
     server = Server(target, kubectl, standby.name)
-    line = with_secret("PGPASSWORD", "psql", "-h", f"{standby.name}.{NAMED}", "-U", "postgres", "-d", "zitadel")
+    line = with_variable_from_stdin(
+        "PGPASSWORD", "psql", "-h", f"{standby.name}.{NAMED}", "-U", "postgres", "-d", "zitadel"
+    )
     stdin = f"{target.secret('postgres-password')}\nCREATE TABLE nobody_wants (id int);\n"
     command = (*line, "-X", "-v", "ON_ERROR_STOP=1")
-    done = kubectl.tried(*executing(("database", standby.name), command, stdin=True), stdin=stdin)
+    done = kubectl.run_unchecked(*exec_arguments(("database", standby.name), command, stdin=True), stdin=stdin)
     assert done.code != 0
     assert "read-only transaction" in done.stderr
     assert server.ask(f"{standby.name}.{NAMED}", "zitadel", "SELECT to_regclass('nobody_wants')").strip() == ""

@@ -72,7 +72,7 @@ class Volume:
 
     def run(self, *command: str) -> str:
         """Run a command in the pod."""
-        return self.kubectl.inside((self.namespace, "writer"), *command)
+        return self.kubectl.run_in_pod((self.namespace, "writer"), *command)
 
     def write(self) -> str:
         """Write a file of random bytes, sync it to disk and return its checksum."""
@@ -152,7 +152,7 @@ def test_a_volume_grows_under_its_data(mounted: Volume, storage: dict[str, Any])
 
 def test_a_snapshot_has_what_was_there(mounted: Volume, storage: dict[str, Any]) -> None:
     """A volume's snapshot restores the data as it was."""
-    known = mounted.kubectl.tried("get", "volumesnapshotclass", "-o", "json")
+    known = mounted.kubectl.run_unchecked("get", "volumesnapshotclass", "-o", "json")
     classes = [] if known.code else json.loads(known.stdout)["items"]
     if not any(each["driver"] == storage["provisioner"] for each in classes):
         does_not_apply(f"class {storage['metadata']['name']} has no snapshots here")

@@ -10,7 +10,7 @@ import pytest
 from redis.exceptions import AuthenticationError, ReadOnlyError
 
 from blinkchamber.components.redis import Redis
-from blinkchamber.conformance.exposure import deployed, does_not_apply
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
 from chaosblink.conformance.live import apply_rules
 from chaosblink.platforms import Instance, Target, server_name_at
 from chaosblink.products.redis.server import connect
@@ -102,14 +102,14 @@ def test_a_replica_refuses_to_write(target: Target) -> None:
 
 def test_persistence_is_on_and_works_on_every_server(target: Target) -> None:
     """Every Redis server saves its data to disk."""
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         assert configured(target, instance, "appendfsync") in ("always", "everysec"), instance.name
     demand(target, "redis-persistence", "redis-saving")
 
 
 def test_a_full_memory_is_an_error_and_never_an_eviction(target: Target) -> None:
     """Redis is set to refuse writes when its memory is full, and never to evict data."""
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         assert configured(target, instance, "maxmemory-policy") == "noeviction", instance.name
         assert int(configured(target, instance, "maxmemory")) > 0, instance.name
 
@@ -119,7 +119,7 @@ def test_a_master_needs_a_replica_to_write(target: Target) -> None:
 
     Check the live setting, for which the Sentinels' lease counts as a replica. It stops a master that is cut off.
     """
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         assert int(configured(target, instance, "min-replicas-max-lag")) <= 5, instance.name
     demand(target, "redis-lone-master")
 
@@ -165,7 +165,7 @@ def test_a_set_sees_nothing_of_another(target: Target) -> None:
 
 def test_no_server_answers_without_the_right_password(target: Target) -> None:
     """Every Redis server refuses a wrong or missing password."""
-    for instance in deployed(target, "redis"):
+    for instance in instances_or_skip(target, "redis"):
         for password in (None, "wrong"):
             with (
                 pytest.raises(AuthenticationError),

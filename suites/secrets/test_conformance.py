@@ -8,9 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.conformance import exposure
-from blinkchamber.conformance.exposure import component_parameters, deployed, does_not_apply, inside, inspect
+from blinkchamber.conformance.exposure import (
+    component_parameters,
+    does_not_apply,
+    inspect_instance,
+    instances_or_skip,
+    run_in_instance,
+)
 from blinkchamber.conformance.fresh_vault import vault_as
 from chaosblink.platforms import Target
 
@@ -40,7 +46,7 @@ def test_the_search_itself_finds_every_writing(target: Target) -> None:
     secrets = exposure.secret_forms(target)
     assert len(set(secrets.values())) >= 8, sorted(set(secrets.values()))
     for text, name in secrets.items():
-        assert name in exposure.named_in(b"HOME=/root\0X=" + text + b"\0", secrets), name
+        assert name in exposure.secrets_named_in(b"HOME=/root\0X=" + text + b"\0", secrets), name
 
 
 @pytest.mark.parametrize("component", component_parameters(COMPONENTS))
@@ -52,8 +58,8 @@ def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> N
     secrets = exposure.secret_forms(target)
     found = {}
     for instance in instances:
-        for process, content in inspect(target, instance).environments.items():
-            if names := exposure.named_in(content, secrets):
+        for process, content in inspect_instance(target, instance).environments.items():
+            if names := exposure.secrets_named_in(content, secrets):
                 found[f"{instance.name}, {process}"] = names
     assert found == {}
 
@@ -81,16 +87,16 @@ def test_no_secret_is_in_the_environment_of_what_a_health_check_starts(
             shim.write_text(SHIM.format(seen=seen, name=name))
             shim.chmod(0o755)
         for instance in target.instances(component):
-            inside(target, instance, ["sh", "-c", f'PATH="{shims}:$PATH" sh -c "$FILES/health.sh"'])
+            run_in_instance(target, instance, ["sh", "-c", f'PATH="{shims}:$PATH" sh -c "$FILES/health.sh"'])
     content = seen.read_bytes()
     assert b"PATH=" in content, "no program was started, so nothing was checked"
-    assert exposure.named_in(content, exposure.secret_forms(target)) == []
+    assert exposure.secrets_named_in(content, exposure.secret_forms(target)) == []
 
 
 @pytest.mark.only_on("local", "every process of the platform is in this machine's process list")
 def test_no_secret_is_in_the_process_list(target: Target) -> None:
     """No command line in the process list contains a secret."""
-    assert exposure.named_in(exposure.arguments(), exposure.secret_forms(target)) == []
+    assert exposure.secrets_named_in(exposure.all_command_lines(), exposure.secret_forms(target)) == []
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
@@ -102,13 +108,15 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
     secrets = exposure.secret_forms(target)
     logs = {instance.name: target.log(instance).encode() for instance in instances}
     assert all(logs.values()), "an instance's log is empty, so it was probably not read"
-    assert {name: found for name, text in logs.items() if (found := exposure.named_in(text, secrets))} == {}
+    assert {name: found for name, text in logs.items() if (found := exposure.secrets_named_in(text, secrets))} == {}
 
 
 def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> None:
     """Identity nodes keep each secret in a private file."""
-    for instance in deployed(target, "identity"):
-        listing = inside(target, instance, ["sh", "-c", 'stat -c "%n %a" "${VAULT_SECRETS_DIR:-$DATA/secrets}"/*'])
+    for instance in instances_or_skip(target, "identity"):
+        listing = run_in_instance(
+            target, instance, ["sh", "-c", 'stat -c "%n %a" "${VAULT_SECRETS_DIR:-$DATA/secrets}"/*']
+        )
         modes = {line.rsplit("/", 1)[-1].split()[0]: line.split()[-1] for line in listing.splitlines()}
         assert set(FROM_VAULT) <= set(modes), instance.name
         assert all(mode in ("600", "400", "640", "440") for mode in modes.values()), f"{instance.name}: {modes}"
@@ -119,7 +127,7 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
 
     ZITADEL does not read the login client's token. It generates one, which reaches Vault after the nodes' start.
     """
-    held, unread = {}, ["login-client-token"] if runs_program(target.settings) else []
+    held, unread = {}, ["login-client-token"] if runs_real_zitadel(target.settings) else []
     files = [file for file in FROM_VAULT if file not in unread]
     with vault_as(target, "zitadel") as vault:
         for file in files:
@@ -127,8 +135,8 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
             answer = vault.ask("GET", f"secret/data/{path}").raise_for_status()
             held[file] = digest(answer.json()["data"]["data"][key])
     script = f'cd "${{VAULT_SECRETS_DIR:-$DATA/secrets}}"; for f in {" ".join(files)}; do cat "$f"; printf "\\0"; done'
-    for instance in deployed(target, "identity"):
-        found = inside(target, instance, ["sh", "-c", script]).split("\0")
+    for instance in instances_or_skip(target, "identity"):
+        found = run_in_instance(target, instance, ["sh", "-c", script]).split("\0")
         assert dict(zip(files, map(digest, found), strict=False)) == held, instance.name
 
 
@@ -136,7 +144,7 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
 def test_every_secret_file_of_an_instance_is_its_own_users_alone(target: Target) -> None:
     """Every password file can be read only by its owner."""
     for instance in target.instances():
-        listing = inside(
+        listing = run_in_instance(
             target, instance, ["sh", "-c", 'find "$SECRETS" "$DATA" -type f -perm /077 -name "*password*"']
         )
         assert listing.split() == [], instance.name
@@ -148,5 +156,5 @@ def test_each_server_holds_the_secret_it_needs_and_no_other(target: Target, comp
 
     Least privilege among the platform's own servers, checked by the names of their secret files.
     """
-    for instance in deployed(target, component):
-        assert inspect(target, instance).handed == {NEEDS[component]}, instance.name
+    for instance in instances_or_skip(target, component):
+        assert inspect_instance(target, instance).secret_files == {NEEDS[component]}, instance.name

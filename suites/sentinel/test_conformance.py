@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from blinkchamber.components.redis import Redis, Sentinel
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import instances_or_skip
 from chaosblink.platforms import Instance, Target, server_name_at
 from chaosblink.products.redis.check import why_no_quorum
 from chaosblink.waiting import Timeout, until
@@ -42,7 +42,7 @@ def test_there_are_at_least_three(target: Target) -> None:
 
 def test_every_sentinel_watches_every_set(target: Target) -> None:
     """Every Sentinel watches every Redis set."""
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         assert set(Sentinel(target).masters(instance)) == set(sets(target)), instance.name
 
 
@@ -50,7 +50,7 @@ def test_sentinels_know_each_other(target: Target) -> None:
     """Every Sentinel knows all the others."""
     known = {instance.name: runid(target, instance) for instance in target.instances("sentinel")}
     assert len(set(known.values())) == len(known), "two Sentinels have the same identity"
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         others = {identity for name, identity in known.items() if name != instance.name}
         for name in sets(target):
             seen = {other["runid"] for other in asked(target, instance, "SENTINELS", name)}
@@ -60,7 +60,7 @@ def test_sentinels_know_each_other(target: Target) -> None:
 def test_sentinels_agree_with_each_other_and_with_the_master_itself(target: Target) -> None:
     """All Sentinels name the real master of every Redis set."""
     real = {f"set-{n}": [i.name for i in masters] for n, masters in Redis(target).masters().items()}
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         masters = Sentinel(target).masters(instance)
         seen = {name: [server_name_at(target.instances("redis"), master["ip"])] for name, master in masters.items()}
         assert seen == real, instance.name
@@ -94,7 +94,7 @@ def test_sentinels_call_nothing_down(target: Target) -> None:
 def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
     """Every Sentinel knows the replicas of every Redis set."""
     redis = Redis(target)
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         for number in redis.sets():
             masters = redis.masters()[number]
             replicas = {i.name for i in redis.members(number) if i not in masters}
@@ -108,7 +108,7 @@ def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
 def test_a_majority_is_needed_and_there_is_one(target: Target) -> None:
     """A Redis failover needs a majority of the Sentinels, and that majority is available."""
     majority = len(target.instances("sentinel")) // 2 + 1
-    for instance in deployed(target, "sentinel"):
+    for instance in instances_or_skip(target, "sentinel"):
         masters = Sentinel(target).masters(instance)
         assert masters, f"{instance.name} watches no set"
         for name, master in masters.items():

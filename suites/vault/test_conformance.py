@@ -10,9 +10,9 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault, is_hashicorp
-from blinkchamber.conformance.exposure import deployed, does_not_apply, inside, secret_contents
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance, secret_contents
 from blinkchamber.conformance.fresh_vault import vault_as
-from blinkchamber.conformance.tls_versions import can_speak, version
+from blinkchamber.conformance.tls_versions import can_speak, negotiated_version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until
@@ -86,7 +86,7 @@ def test_there_are_at_least_three_nodes(target: Target) -> None:
 
 def test_every_node_is_initialised_and_unsealed(target: Target) -> None:
     """Every Vault server is initialised and unsealed."""
-    for instance in deployed(target, "vault"):
+    for instance in instances_or_skip(target, "vault"):
         state = asked(target, instance, "sys/seal-status").json()
         assert (state["initialized"], state["sealed"]) == (True, False), instance.name
 
@@ -259,7 +259,7 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
         assert vault.ask("DELETE", path.replace("/data/", "/metadata/", 1)).status_code == 204
     for file in AUDIT_LOGS:
         search = f'grep -hF "{path.rsplit("/")[-1]}" "$(realpath "$DATA/{file}")"*'  # it may just have been rotated
-        log = inside(target, leader_of(target), ["sh", "-c", search])
+        log = run_in_instance(target, leader_of(target), ["sh", "-c", search])
         kinds = {json.loads(line)["type"] for line in log.splitlines() if f'"path":"{path}"' in line}
         assert kinds >= {"request", "response"}, (file, kinds)
         assert value not in log, f"{file} contains the value in plain text"
@@ -267,20 +267,20 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
 
 def test_the_audit_log_is_private(target: Target) -> None:
     """Vault's audit logs can be read only by their owner."""
-    for instance in deployed(target, "vault"):
-        modes = inside(target, instance, ["sh", "-c", f'cd "$DATA" && stat -Lc %a {" ".join(AUDIT_LOGS)}'])
+    for instance in instances_or_skip(target, "vault"):
+        modes = run_in_instance(target, instance, ["sh", "-c", f'cd "$DATA" && stat -Lc %a {" ".join(AUDIT_LOGS)}'])
         assert modes.split() == ["600", "600"], instance.name
 
 
 def test_every_node_shows_a_certificate_of_the_platforms_ca(target: Target) -> None:
     """Every Vault server has a certificate from the platform's CA."""
-    for instance in deployed(target, "vault"):
+    for instance in instances_or_skip(target, "vault"):
         assert asked(target, instance, "sys/health?standbyok=true").status_code == 200, instance.name
 
 
 def test_plain_http_is_refused_by_every_node(target: Target) -> None:
     """Every Vault server refuses plain HTTP."""
-    for instance in deployed(target, "vault"):
+    for instance in instances_or_skip(target, "vault"):
         with https.plain(instance.address, instance.port) as client:
             answer = client.get("/v1/sys/health")
         assert answer.status_code == 400, f"{instance.name} answered {answer.status_code}"
@@ -289,6 +289,6 @@ def test_plain_http_is_refused_by_every_node(target: Target) -> None:
 def test_old_tls_is_refused_by_every_node(target: Target) -> None:
     """Every Vault server refuses TLS 1.1, and accepts TLS 1.2."""
     assert can_speak(ssl.TLSVersion.TLSv1_1), "this client does not support TLS 1.1, so its failure would prove nothing"
-    for instance in deployed(target, "vault"):
-        assert version(instance.address, instance.port, ssl.TLSVersion.TLSv1_1) == "", instance.name
-        assert version(instance.address, instance.port, ssl.TLSVersion.TLSv1_2) == "TLSv1.2", instance.name
+    for instance in instances_or_skip(target, "vault"):
+        assert negotiated_version(instance.address, instance.port, ssl.TLSVersion.TLSv1_1) == "", instance.name
+        assert negotiated_version(instance.address, instance.port, ssl.TLSVersion.TLSv1_2) == "TLSv1.2", instance.name

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
-from blinkchamber.clients.film import FILM, box
-from blinkchamber.clients.mail import trust
+from blinkchamber.clients.film import FILM, box_with_id
+from blinkchamber.clients.mail import mail_tls_context
 from blinkchamber.components.mail import IMAP
 from blinkchamber.components.videoapp import Videoapp
 from blinkchamber.conformance.exposure import does_not_apply
@@ -63,7 +63,7 @@ def state(person: Person, name: str) -> str:
 
 def test_a_person_logs_in_uploads_a_film_and_plays_it(person: Person, name: str) -> None:
     """A user can log in, upload a video and play it."""
-    source = FILM + box(name)
+    source = FILM + box_with_id(name)
     title = "<b>Ärger & 'Spaß'</b>"
     upload(person, name, [source[:3000], source[3000:]], title)
     until(lambda: state(person, name) == "ready", READY_S, "the film is converted", every=0.3)
@@ -81,8 +81,8 @@ def test_its_owner_is_told_by_one_mail_when_it_is_ready(target: Target, person: 
     """A user gets one mail when their video is ready."""
     if not (fronts := target.instances("mailfront")):
         does_not_apply("no mail is deployed")
-    upload(person, name, [FILM + box(name)], "Grüße\r\nBcc: everybody@blinkchamber.test")
-    with imaplib.IMAP4_SSL(fronts[0].address, IMAP, ssl_context=trust(str(target.ca_file))) as mailbox:
+    upload(person, name, [FILM + box_with_id(name)], "Grüße\r\nBcc: everybody@blinkchamber.test")
+    with imaplib.IMAP4_SSL(fronts[0].address, IMAP, ssl_context=mail_tls_context(str(target.ca_file))) as mailbox:
         mailbox.login("user-1@blinkchamber.test", target.secret("user-password"))
 
         def arrived() -> list[bytes]:
@@ -95,7 +95,7 @@ def test_its_owner_is_told_by_one_mail_when_it_is_ready(target: Target, person: 
 
 def test_an_upload_goes_on_where_it_stood_at_the_other_instance(person: Person, name: str, videoapp: Videoapp) -> None:
     """An upload can be continued on another server."""
-    source = FILM + box(name)
+    source = FILM + box_with_id(name)
     person.app.put(f"/api/films/{name}", json={"title": "two halves", "chunks": 2}).raise_for_status()
     cookie = {"Cookie": "; ".join(f"{key}={value}" for key, value in person.app.cookies.items())}
     assert len(videoapp.instances()) >= 2
@@ -110,7 +110,7 @@ def test_an_upload_goes_on_where_it_stood_at_the_other_instance(person: Person, 
 
 def test_what_is_sent_twice_is_there_once(person: Person, name: str) -> None:
     """A video that is uploaded twice is stored once."""
-    chunks = [FILM, box(name)]
+    chunks = [FILM, box_with_id(name)]
     for _ in range(2):
         upload(person, name, chunks)
     until(lambda: state(person, name) == "ready", READY_S, "the film is converted", every=0.3)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.clients.film import FILM, box
+from blinkchamber.clients.film import FILM, box_with_id
 from blinkchamber.components.videoapp import HOST, Videoapp
 from chaosblink.platforms import Target
 from suites.videoapp.browser import PROGRAM, Browser
@@ -27,7 +27,7 @@ def test_a_person_uploads_a_film_and_sees_it_play(target: Target, videoapp: Vide
     assert videoapp.instances()
     title = f"<i>{secrets.token_hex(4)}.mp4"
     source = tmp_path / title
-    source.write_bytes(FILM + box(title) * 600)  # more than one chunk
+    source.write_bytes(FILM + box_with_id(title) * 600)  # more than one chunk
     asyncio.run(_use(target, source))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from blinkchamber.conformance.soak_clients import Sent
+from blinkchamber.conformance.soak_clients import ClientSoakResult
 from chaosblink.judgement.checkers.durability import durability
 
 
@@ -14,7 +14,7 @@ class TestSoak:
 
     sent_are = "films"
 
-    def test_what_was_acknowledged_is_there_once_and_unchanged(self, sent: Sent) -> None:
+    def test_what_was_acknowledged_is_there_once_and_unchanged(self, sent: ClientSoakResult) -> None:
         """Every accepted video is stored once and unchanged, despite the kills."""
         assert [read.why for read in sent.reads if not read.complete] == []
         copies = durability(sent.operations, sent.reads, sent.reads[0].store)

@@ -44,8 +44,8 @@ def test_a_local_run_names_the_container(call):
 
 def test_the_doctor_names_the_system(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    monkeypatch.setattr(doctor, "_output", lambda *_: "it answers")
-    missing = doctor.possible(doctor.examine())
+    monkeypatch.setattr(doctor, "_output_or_none", lambda *_: "it answers")
+    missing = doctor.missing_by_purpose(doctor.run_checks())
     assert (missing[doctor.LOCAL], missing[doctor.KIND]) == (["Linux"], [])
 
 

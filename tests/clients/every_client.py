@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
@@ -41,7 +41,7 @@ class Platform(Target):
     """A minimal target for clients; each server and each entrance is at `address`."""
 
     kind, name = "local", "recorded"
-    component_classes = ALL
+    component_classes = COMPONENT_CLASSES
     ca_file = Path()
 
     def __init__(self, folder: Path, address: str) -> None:
@@ -77,7 +77,7 @@ def of_observer(folder: Path, name: str, address: str) -> None:
     spec = ObserverSpec(str(folder), [], [instance], {}, str(folder / "ca.crt"), secrets=str(folder), files=files)
 
     async def ask() -> None:
-        asked = ALL[name].asks(spec.known).link(instance, spec.known)
+        asked = COMPONENT_CLASSES[name].asks(spec.known).link(instance, spec.known)
         try:
             await asyncio.wait_for(asked.reply(), WITHIN_S)
         finally:
@@ -93,7 +93,7 @@ def spec_of(folder: Path, path: str, address: str) -> Spec:
         "run",
         str(folder),
         [PathSpec(path, 100, 1000)],
-        [Instance(f"{name}-0", name, 0, address, PORT, "") for name in ALL],
+        [Instance(f"{name}-0", name, 0, address, PORT, "") for name in COMPONENT_CLASSES],
         final_read_deadline_s=0.1,
         secrets=str(folder),
         services={"http": Service(settings={"url": f"http://{address}:{PORT}/"})},
@@ -138,8 +138,8 @@ def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
     """Name, address and call of every client."""
     every = [*stores.names(), *plugins.installed("paths")]
     kinds: list[tuple[Callable[[Path, str, str], None], list[str]]] = [
-        (of_component, list(ALL)),
-        (of_observer, list(ALL)),
+        (of_component, list(COMPONENT_CLASSES)),
+        (of_observer, list(COMPONENT_CLASSES)),
         (of_path, [{"redis": "redis-1/fresh", "login": "login"}.get(name, f"{name}/fresh") for name in every]),
         (of_final_read, ["postgresql/fresh", "vault/fresh", "redis-1/fresh"]),
         (of_login, ["probe"]),

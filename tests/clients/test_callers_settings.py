@@ -17,8 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.components import ALL
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink.components.entry import CA
 from tests.clients.every_client import PORT, clients
 
@@ -117,8 +117,10 @@ def hostile(home: Path, proxy: int) -> dict[str, str]:
 
 @pytest.mark.long
 def test_no_client_of_the_platform_reads_or_sends_the_callers_settings(tmp_path: Path, home: Path) -> None:
-    Authority("recorded").issue(tmp_path, ["127.0.0.1"], ["identity.blinkchamber.test", "vault.blinkchamber.test"])
-    needed = {name for kind in ALL.values() for name in kind.question.needs} - {CA}
+    CertificateAuthority("recorded").issue(
+        tmp_path, ["127.0.0.1"], ["identity.blinkchamber.test", "vault.blinkchamber.test"]
+    )
+    needed = {name for kind in COMPONENT_CLASSES.values() for name in kind.question.needs} - {CA}
     for name in ("secret", *needed):
         (tmp_path / name).write_text("the-platforms")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import asking
@@ -29,7 +29,7 @@ IDS = ["a", "b", "c"]
 @pytest.fixture(scope="module")
 def pair() -> Iterator[tuple[ScratchVault, ScratchVault]]:
     """A leader and a standby of one Vault, with certificates for the platform's name."""
-    with vaults() as scratch:
+    with scratch_vaults() as scratch:
         leader = scratch.make("vault-0", b"k" * 32)
         standby = scratch.make("vault-1", b"k" * 32)
         for one in (leader, standby):

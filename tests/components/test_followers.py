@@ -227,7 +227,7 @@ def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_p
                 "cluster_addr": f"https://{address}:{raft_port}",
             }
             (tmp_path / f"{address}.json").write_text(json.dumps(settings))
-            start(stack, [preflight.bao(), "server", "-config", tmp_path / f"{address}.json"])
+            start(stack, [preflight.openbao_path(), "server", "-config", tmp_path / f"{address}.json"])
             client = httpx.Client(base_url=f"http://{address}:{port}/v1/sys", timeout=60, trust_env=False)
             bao[address] = stack.enter_context(closing(client))
         until(lambda: all(each.get("/seal-status") for each in bao.values()), 60, "both answer")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from blinkchamber.runs.run import run
@@ -34,7 +34,7 @@ def test_the_toolkit_accepts_it(one: Experiment) -> None:
 @each
 def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.component == one.tags[0]
-    assert one.component in ALL
+    assert one.component in COMPONENT_CLASSES
     assert one.seconds > 0
     first, *others = [control["provider"]["module"] for control in one.content["controls"]]
     assert first == "chaosblink.controls"

@@ -10,7 +10,7 @@ from chaoslib.configuration import load_configuration
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.secret import load_secrets
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import actions, controls, probes
 from chaosblink.experiments import experiment, variables
 from chaosblink.experiments.options import Options
@@ -213,18 +213,21 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
         return [SimpleNamespace(name=f"{s}-{n}", component=component, ordinal=n) for s in stems for n in range(3)]
 
     for name in names:
-        monkeypatch.setattr(ALL[name], "healthy", lambda _, each: each.name not in down)
-    monkeypatch.setattr(ALL["redis"], "role", lambda _, each: each.name.split("-")[1])
+        monkeypatch.setattr(COMPONENT_CLASSES[name], "healthy", lambda _, each: each.name not in down)
+    monkeypatch.setattr(COMPONENT_CLASSES["redis"], "role", lambda _, each: each.name.split("-")[1])
     if not said:
         services = {"redis": Service(settings={"hand_over": "SIGUSR1"})}
         check_successor(
-            fake_target(component_classes=ALL, instances=instances, services=lambda: services), "redis/master@1"
+            fake_target(component_classes=COMPONENT_CLASSES, instances=instances, services=lambda: services),
+            "redis/master@1",
         )
         with pytest.raises(PlatformError, match=r"add redis\.hand_over"):  # no server gets a signal that may end it
-            check_successor(fake_target(component_classes=ALL, instances=instances, services=dict), "redis/master@1")
+            check_successor(
+                fake_target(component_classes=COMPONENT_CLASSES, instances=instances, services=dict), "redis/master@1"
+            )
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
-        check_successor(fake_target(component_classes=ALL, instances=instances), "redis/master@1")
+        check_successor(fake_target(component_classes=COMPONENT_CLASSES, instances=instances), "redis/master@1")
 
 
 FROM_VICTIM = "configuration: {who: {type: env, key: VICTIM, default: vault/leader}}  # ${region}"

@@ -136,7 +136,7 @@ def test_a_one_way_partition_lets_packets_out_but_not_in(pair):
         receiver.bind((network.host_address(pair.layout), 0))
         receiver.settimeout(10)
         script = "echo out >/dev/udp/{}/{}".format(*receiver.getsockname())
-        subprocess.run([*network.entering(pair.victim.node), "bash", "-c", script], check=True)
+        subprocess.run([*network.nsenter_prefix(pair.victim.node), "bash", "-c", script], check=True)
         assert receiver.recv(10) == b"out\n"
     assert ask(pair.victim, "PING")
 
@@ -231,7 +231,7 @@ def test_a_target_without_the_capability_refuses_before_anything_is_journaled(ta
 
 
 def test_a_machine_without_strace_says_so(monkeypatch):
-    monkeypatch.setattr(network, "trial", lambda _: "strace: not found")
+    monkeypatch.setattr(network, "error_in_scratch_namespace", lambda _: "strace: not found")
     assert "make packages" in faults.refusal("slow-disk", SimpleNamespace(kind="local", cannot=lambda _: ""))
 
 

@@ -132,8 +132,8 @@ def test_no_command_changes_a_platform_that_a_run_holds(
     monkeypatch.setenv("CHAOSBLINK_STATE", str(opened.state / "none"))  # never a platform of this machine
     for module in (platform_commands, run_commands):
         monkeypatch.setattr(module, "open_target", lambda _: opened)
-    monkeypatch.setattr(platform_commands, "_local", lambda *_: opened)
-    monkeypatch.setattr(platform_commands, "own_state", lambda _: opened.state)
+    monkeypatch.setattr(platform_commands, "_open_local_target", lambda *_: opened)
+    monkeypatch.setattr(platform_commands, "changeable_state_folder", lambda _: opened.state)
     with opened.hold(), monkeypatch.context() as another_terminal:
         another_terminal.delenv(HOLDER)
         done = CliRunner().invoke(main, command.split())
@@ -155,7 +155,7 @@ def test_a_run_leaves_its_platform_to_another_run_that_uses_it(
     opened: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     removed: list[str] = []
-    monkeypatch.setattr(platform_life, "state_of", lambda _: opened.state)
+    monkeypatch.setattr(platform_life, "platform_state_folder", lambda _: opened.state)
     monkeypatch.setattr(platform_life.local, "down", removed.append)
     said: list[str] = []
     with opened.hold():

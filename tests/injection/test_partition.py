@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from blinkchamber.local import reachability
-from blinkchamber.node_driver.nodes import Container, Machine, Nodes, Uplink
+from blinkchamber.node_driver.nodes import NodeContainer, NodeRecord, Nodes, UplinkPartition
 from chaosblink.faults.effect import FaultError, snapshot_victim
 from chaosblink.injection import driver
 from chaosblink.injection.agent.cgroups import Cgroups
@@ -68,7 +68,7 @@ def test_the_runs_own_clients_are_spared_when_they_are_named(pod: int) -> None:
 
 @pytest.mark.parametrize("way", ["inbound", "outbound"])
 def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int, way: str) -> None:
-    uplink = Uplink()
+    uplink = UplinkPartition()
     assert uplink.dropped(pod) is None
     uplink.cut(pod, inbound=way == "inbound", outbound=way == "outbound")
     before = uplink.dropped(pod)
@@ -85,19 +85,19 @@ def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int,
 def test_a_local_platform_tells_which_instances_answer(pod: int) -> None:
     source = Instance("a", "redis", 0, HERE, 9, f"cut-{os.getpid()}-pod")
     others = [Instance("b", "redis", 0, THERE, 9, "")]
-    assert reachability.answering(others, 1.0, source) == ["b"]
-    Uplink().cut(pod, inbound=True, outbound=False)
-    assert not reachability.answering(others, source=source)
+    assert reachability.names_of_answering(others, 1.0, source) == ["b"]
+    UplinkPartition().cut(pod, inbound=True, outbound=False)
+    assert not reachability.names_of_answering(others, source=source)
     assert Path("/proc/self/ns/net").readlink() != Path(f"/proc/{pod}/ns/net").readlink()
 
 
 def test_the_partition_of_a_node_is_proven_by_the_nodes_that_it_reached(pod: int, tmp_path: Path) -> None:
     nodes = [
-        Container(name, name, "worker", "running", pod, 0.0, "kind", address, "")
+        NodeContainer(name, name, "worker", "running", pod, 0.0, "kind", address, "")
         for name, address in (("a", HERE), ("b", THERE))
     ]
-    target = Nodes(SimpleNamespace(cluster="c", nodes=lambda: nodes), tmp_path, Uplink())  # type: ignore[arg-type]
-    target.register(Machine(name="a", uid="a", role="worker", network="kind", address=HERE))
+    target = Nodes(SimpleNamespace(cluster="c", nodes=lambda: nodes), tmp_path, UplinkPartition())  # type: ignore[arg-type]
+    target.register(NodeRecord(name="a", uid="a", role="worker", network="kind", address=HERE))
     [node] = target.instances()
     assert target.reached_by(node) == ["b"]
     target.isolate(node)

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from blinkchamber.faults.staged import Failover, logged_at
+from blinkchamber.faults.staged import FailoverLogs, logged_at
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from chaosblink.injection.staged import StagedPlan
@@ -35,7 +35,7 @@ def log(target, name, text):
 
 
 def test_only_complete_new_lines_of_other_servers_count(target):
-    with Failover(target, named(target, "postgresql-0")) as failover:
+    with FailoverLogs(target, named(target, "postgresql-0")) as failover:
         log(target, "postgresql-0", "postgresql-0: promoting\n")
         log(target, "postgresql-1", "unable to reconnect to node\nno majority: not promoting\npostgresql-1: promo")
         with pytest.raises(PlatformError, match=r"not reach the stage promoting .*stages seen: detected"):
@@ -45,14 +45,14 @@ def test_only_complete_new_lines_of_other_servers_count(target):
 
 
 def test_the_sentinels_detect_the_failure_of_one_set(target):
-    with Failover(target, named(target, "redis-master-1")) as failover:
+    with FailoverLogs(target, named(target, "redis-master-1")) as failover:
         log(target, "sentinel-0", "# +odown master set-1 127.18.0.60 6379\n")
         log(target, "sentinel-2", "# +odown master set-2 127.18.0.61 6379\n")
         assert failover.until("detected", 5).instance.name == "sentinel-2"
 
 
 def test_a_standby_that_unseals_is_not_the_first_write(target):
-    with Failover(target, named(target, "vault-0")) as failover:
+    with FailoverLogs(target, named(target, "vault-0")) as failover:
         log(target, "vault-1", "entering leader state\npost-unseal setup complete\nenabling active operation\n")
         log(target, "vault-2", "enabling active operation\npost-unseal setup complete\n")
         with pytest.raises(PlatformError):

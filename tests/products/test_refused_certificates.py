@@ -14,7 +14,7 @@ import psycopg
 import pytest
 from redis.exceptions import ConnectionError as NoConnection
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from chaosblink.components.tls import TRUSTED_CA, trust
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.redis import server as redis
@@ -56,10 +56,13 @@ def serve(listener: socket.socket, context: ssl.SSLContext, asks_first: bool) ->
     [("expired", "expired|verify failed"), ("other name", "match|mismatch"), ("foreign", "certificate")],
 )
 def test_it_is_refused(client: str, wrong: str, told: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    ours = Authority("ours")
+    ours = CertificateAuthority("ours")
     (tmp_path / "ca.crt").write_bytes(ours.certificate())
     monkeypatch.setenv(TRUSTED_CA, str(tmp_path / "ca.crt"))
-    made = {"expired": Authority("ours", datetime.timedelta(minutes=-1)), "foreign": Authority("foreign")}
+    made = {
+        "expired": CertificateAuthority("ours", datetime.timedelta(minutes=-1)),
+        "foreign": CertificateAuthority("foreign"),
+    }
     signer = made.get(wrong, ours)
     if wrong == "expired":
         (tmp_path / "ca.crt").write_bytes(signer.certificate())

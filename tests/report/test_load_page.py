@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.load import load_page
-from blinkchamber.load.steps import Operation, Step, knee
+from blinkchamber.load.steps import RequestFigures, Step, knee_of
 from chaosblink.cli import main
 from chaosblink.system.text_files import FileError
 from tests.support.rendered_page import read
@@ -25,13 +25,13 @@ def step(users: int, capacity: float = CAPACITY, failed: int = 0) -> Step:
     """A server that does at most `capacity` requests a second: beyond that, users only wait for each other."""
     rate = min(users * 1000 / IDLE_MS, capacity)
     median, busy = users / rate * 1000, 2.0 * rate / capacity
-    of_all = {"token": Operation(rate / 10, median, 2 * median, failed)}
+    of_all = {"token": RequestFigures(rate / 10, median, 2 * median, failed)}
     return Step(users, 10, rate, rate / 10, median, 2 * median, failed, rate / 1500, busy, of_all)
 
 
 def measured(steps: list[Step]) -> dict[str, Any]:
     """What knee.json holds after these steps."""
-    found = knee(steps)
+    found = knee_of(steps)
     return {
         "wall": "2026-11-24T20:15:00+0000",
         "target": "local",
@@ -200,4 +200,4 @@ def test_the_report_command_says_in_one_line_that_a_measurement_is_broken(tmp_pa
 
 
 def test_a_step_without_users_has_no_rate_per_user() -> None:
-    assert load_page.logins([asdict(step(1)) | {"users": 0}], None) is None
+    assert load_page.logins_chart([asdict(step(1)) | {"users": 0}], None) is None

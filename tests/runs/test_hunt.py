@@ -19,7 +19,7 @@ from chaosblink.instances import PlatformError
 def test_every_stage_is_valid_and_is_tried_before_any_delay(store):
     experiments = hunt.staged_experiments(store, pytest.fail)
     every = {Attempt(each.name, stage) for each in experiments for stage in each.hunt_at}
-    attempts = list(itertools.islice(hunt.through_stages(experiments, random.Random(1)), 2 * len(every)))
+    attempts = list(itertools.islice(hunt.attempts_at_each_stage(experiments, random.Random(1)), 2 * len(every)))
     assert (len(experiments), set(attempts[: len(every)])) == (5, every)
     for each in attempts[len(every) :]:
         staging = experiment.find(each.experiment, (f"stage={each.stage}", f"delay={each.delay_s}")).staging
@@ -32,7 +32,7 @@ def test_a_store_without_stages_is_refused():
 
 
 def swept(moment, attempts):
-    sweep = hunt.sweep("x", random.Random(1))
+    sweep = hunt.attempts_of_sweep("x", random.Random(1))
     delays = [next(sweep).delay_s]
     while len(delays) < attempts:
         delays.append(sweep.send(delays[-1] >= moment).delay_s)
@@ -54,6 +54,6 @@ def test_a_sweep_ends_if_the_leader_is_never_replaced():
 def test_the_summary_has_each_find_with_its_command_and_what_was_not_tried():
     lost = SimpleNamespace(verdict="fail", promise="nothing-is-lost", why="3 lost", reproduce="chaosblink run x")
     outcomes = [Outcome(Attempt("x", "promoting", 0.2), [lost], True, Path("01-x"))]
-    said = "\n".join(hunt.summary(outcomes, [SimpleNamespace(name="x", hunt_at=("detected", "promoting"))]))
+    said = "\n".join(hunt.summary_lines(outcomes, [SimpleNamespace(name="x", hunt_at=("detected", "promoting"))]))
     for line in ("finds: 1", "not tried: x at detected\n", "x at promoting + 0.2 s", "replay: chaosblink run x"):
         assert line in said

@@ -92,7 +92,7 @@ def test_given_rates_win_over_the_usual_ones(tmp_path: Path) -> None:
     file = tmp_path / "shop.yaml"
     file.write_text("rates: {logins: 0.5, connections: 20, users: 3, pace: 1}")
     parts = platform_file.read(file)
-    values = chart_values.complete(
+    values = chart_values.with_chart_defaults(
         chart_values.from_options((), ("rates.logins=0.5,rates.connections=20,rates.users=3,rates.pace=1",), ())
     )
     assert not parts

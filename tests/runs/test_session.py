@@ -55,7 +55,7 @@ def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
     monkeypatch.setattr(run.run_rates.default_load, "choose_rates", lambda *_: run.rates.Rates())
-    monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
+    monkeypatch.setattr(suites, "users_test_files", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(attempts, "due", lambda *_: {})
     return made
 

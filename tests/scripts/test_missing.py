@@ -45,7 +45,7 @@ def ubuntu(program):
 def refusal(parts="true"):
     values = load_values(tuple(f"{part}.enabled={parts}" for part in ("monitoring", "backup", "mail", "storage")))
     with pytest.raises(PlatformError) as refused:
-        preflight.check("loopback", values=values)
+        preflight.check_and_choose_namespaces("loopback", values=values)
     packages, _, step = str(refused.value).removeprefix("missing packages: ").partition("; ")
     return set(packages.split()), step
 
@@ -85,9 +85,9 @@ def test_with_docker_a_cluster_needs_neither_apt_nor_sudo(program):
 
 def test_an_old_redis_is_an_obstacle(program):
     program("redis-server", "echo Redis server v=6.0.16 sha=00000000:0")
-    assert "has 6.0.16" in preflight.obstacles("any", True)["Redis 7 or later"]
+    assert "has 6.0.16" in preflight.obstacles_by_requirement("any", True)["Redis 7 or later"]
     program("redis-server", "echo Valkey server v=10.0.1 sha=00000000:0")
-    assert not preflight.obstacles("any", True)["Redis 7 or later"]
+    assert not preflight.obstacles_by_requirement("any", True)["Redis 7 or later"]
 
 
 def test_the_container_uses_the_engine_that_answers_and_fails_with_its_run(program):

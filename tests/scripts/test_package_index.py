@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from chaosblink.system import pip_settings
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -46,7 +46,7 @@ def home(tmp_path: Path) -> Path:
 @pytest.fixture
 def index(tmp_path: Path) -> Iterator[str]:
     """Serve a package index with a certificate of `ca.crt`, which no machine trusts."""
-    Authority("a company").issue(tmp_path, ["127.0.0.1"], ["localhost"])
+    CertificateAuthority("a company").issue(tmp_path, ["127.0.0.1"], ["localhost"])
     (tmp_path / "simple/demo").mkdir(parents=True)
     with zipfile.ZipFile(tmp_path / "simple/demo/demo-1.0-py3-none-any.whl", "w") as wheel:
         wheel.writestr("demo.py", "")

@@ -18,7 +18,7 @@ from typing import Any
 
 import psutil
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.local.target import LocalTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms import Instance, Lifetime, PlatformError, Target
@@ -34,7 +34,7 @@ class ProcessTarget(Target):
 
     kind = "local"
     name = "faults-test"
-    component_classes = ALL
+    component_classes = COMPONENT_CLASSES
     hold = LocalTarget.hold
 
     def __init__(self, state: Path) -> None:

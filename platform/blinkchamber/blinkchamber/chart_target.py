@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber import promised
 from blinkchamber.chart import capacity, stand_ins
-from blinkchamber.chart.description import services
-from blinkchamber.components import ALL, identity
+from blinkchamber.chart.description import client_services
+from blinkchamber.components import COMPONENT_CLASSES, identity
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
 
@@ -23,7 +23,7 @@ class ChartTarget(Target):
     """A platform that was made from the chart's values."""
 
     ours = True  # BlinkChaos has deployed it, unlike the servers of a user's platform file
-    component_classes = ALL
+    component_classes = COMPONENT_CLASSES
 
     def extras(self) -> Extras:
         """Return the steps that BlinkChamber adds to each round, which is one injection of a fault under load."""
@@ -33,7 +33,7 @@ class ChartTarget(Target):
 
     def services(self) -> Services:
         """Return the addresses and accounts with which the test clients reach each component."""
-        return services(self)
+        return client_services(self)
 
     def facts(self) -> dict[str, Any]:
         """Return what a run stores about the platform for its report.
@@ -43,15 +43,17 @@ class ChartTarget(Target):
         """
         from chaosblink.recording.files import ADDED  # only a run needs it
 
-        facts: dict[str, Any] = {"versions": self.versions(ALL), "words": promised.WORDS}
+        facts: dict[str, Any] = {"versions": self.versions(COMPONENT_CLASSES), "words": promised.WORDS}
         facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
-        if identity.runs_program(self.settings):  # only then is the use of the cache recorded
+        if identity.runs_real_zitadel(self.settings):  # only then is the use of the cache recorded
             facts["records"] = list(ADDED)
         return facts
 
     def lighter(self) -> str:
         """Return the option that makes the platform lighter by leaving out its optional parts; empty without any."""
-        parts = [f"{part}.enabled=false" for part in capacity.PARTS if self.settings.get(part, {}).get("enabled")]
+        parts = [
+            f"{part}.enabled=false" for part in capacity.OPTIONAL_PARTS if self.settings.get(part, {}).get("enabled")
+        ]
         return f"--set {','.join(parts)}" if parts else ""
 
     def why_absent(self, component: str) -> str:

@@ -17,11 +17,11 @@ from chaosblink.system.helm import KUBERNETES, call, error_line, find
 from chaosblink.system.locations import PLATFORM
 
 Values = dict[str, Any]
-OLDEST = 4
+MIN_MAJOR_VERSION = 4
 """The first major version that applies objects on the server, which upgrades rely on (`cluster/values.py`)."""
-REDIRECTING = ("HELM_KUBE", "HELM_DRIVER")
+REDIRECTING_VARIABLE_PREFIXES = ("HELM_KUBE", "HELM_DRIVER")
 """Prefixes of the variables with which Helm would use another cluster or store than the named context's Secrets."""
-CANCELLABLE = ("install", "upgrade")
+CANCELLABLE_COMMANDS = ("install", "upgrade")
 """The commands that record a release as failed when they are told to end; the others would leave it pending."""
 WHOLE_HISTORY = "--history-max=0"
 """Keeps every revision, so that a rollback can reach any of them."""
@@ -32,12 +32,12 @@ class HelmError(PlatformError):
 
 
 @cache
-def program() -> str:
+def helm_path() -> str:
     """Return the path of Helm 4, from PATH or from kind's cache; PlatformError if there is none."""
-    if path := find(lambda major: major >= OLDEST):
+    if path := find(lambda major: major >= MIN_MAJOR_VERSION):
         return path
     raise PlatformError(
-        f"missing program: helm {OLDEST} or later; put it on PATH (helm.sh/docs/intro/install), "
+        f"missing program: helm {MIN_MAJOR_VERSION} or later; put it on PATH (helm.sh/docs/intro/install), "
         f"or run {PLATFORM}/kind/helm.sh"
     )
 
@@ -47,14 +47,16 @@ def run(
 ) -> str:
     """Run a command of Helm and return its output; HelmError if it fails.
 
-    `meanwhile` is called every second. `path` names another Helm than `program`.
+    `meanwhile` is called every second. `path` names another Helm than `helm_path`.
     """
-    command = [path or program(), *arguments, *([] if values is None else ["--values=-"])]
-    variables = {name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING)}
+    command = [path or helm_path(), *arguments, *([] if values is None else ["--values=-"])]
+    variables = {
+        name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING_VARIABLE_PREFIXES)
+    }
 
     def let_it_end(helm: subprocess.Popen[str]) -> None:
         """After an interrupt, cancel Helm if that is safe, and wait until it has ended."""
-        if arguments[0] in CANCELLABLE:
+        if arguments[0] in CANCELLABLE_COMMANDS:
             helm.terminate()
         helm.communicate()
 
@@ -113,11 +115,11 @@ class Helm:
 
     def install(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
         """Install a chart, which is a folder, or a name with the option `--repo`."""
-        self._run("install", self.name, chart, *_waiting(within, wait), *options, values=values)
+        self._run("install", self.name, chart, *_wait_options(within, wait), *options, values=values)
 
     def upgrade(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
         """Upgrade to a chart with exactly these values."""
-        options = (*_waiting(within, wait), "--reset-values", WHOLE_HISTORY, *options)
+        options = (*_wait_options(within, wait), "--reset-values", WHOLE_HISTORY, *options)
         self._run("upgrade", self.name, chart, *options, values=values)
 
     def planned(self, chart: Path, values: Values, *options: str) -> str:
@@ -127,11 +129,11 @@ class Helm:
 
     def rollback(self, revision: int | None, within: int, wait: bool = True) -> None:
         """Roll back to a revision, or with None to the previous one."""
-        self._run("rollback", self.name, str(revision or 0), *_waiting(within, wait), WHOLE_HISTORY)
+        self._run("rollback", self.name, str(revision or 0), *_wait_options(within, wait), WHOLE_HISTORY)
 
     def uninstall(self, within: int) -> None:
         """Remove the release if it exists, and wait until its objects are gone."""
-        self._run("uninstall", self.name, "--ignore-not-found", *_waiting(within, wait=True))
+        self._run("uninstall", self.name, "--ignore-not-found", *_wait_options(within, wait=True))
 
     def test(self, within: int) -> None:
         """Run the chart's tests."""
@@ -145,5 +147,5 @@ class Helm:
         return run(*arguments, *where, values=values, meanwhile=self.meanwhile)
 
 
-def _waiting(within: int, wait: bool) -> Sequence[str]:
+def _wait_options(within: int, wait: bool) -> Sequence[str]:
     return f"--timeout={within}s", "--wait=watcher" if wait else "--wait=hookOnly"

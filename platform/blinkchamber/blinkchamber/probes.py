@@ -13,8 +13,7 @@ from pathlib import Path
 
 import psutil
 
-from blinkchamber.backups.restore import PORTS as RESTORED_PORTS
-from blinkchamber.backups.restore import Backups, read_restored
+from blinkchamber.backups.restore import RESTORED_SERVER_PORTS, Backups, read_restored
 from blinkchamber.cluster import placement
 from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import errors_fail_activity
@@ -58,7 +57,7 @@ def backed_up() -> bool:
     with errors_fail_activity():
         backups = Backups(open_target())
         backups.wait_for_full_backup()
-        for store in RESTORED_PORTS:
+        for store in RESTORED_SERVER_PORTS:
             add_event("backup", {"store": store})
             backups.make(store)
     return True
@@ -74,7 +73,7 @@ def restored() -> dict[str, float]:
     with errors_fail_activity():
         backups = Backups(open_target())
         with ExitStack() as servers:
-            for store in RESTORED_PORTS:
+            for store in RESTORED_SERVER_PORTS:
                 seconds[store] = servers.enter_context(backups.restored(store))
                 add_event("restored", {"store": store, "seconds": seconds[store]})
             if folder:

@@ -16,9 +16,9 @@ from chaosblink.observer.processes import TICK_S, Process, ProcessTable
 from chaosblink.observer.spec import ObserverSpec, Processes
 from chaosblink.system.processes import since_boot
 
-COUNTED = (0, 1, 2, machine.STEAL)
+COUNTED_STAT_FIELDS = (0, 1, 2, machine.STEAL)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
-ORPHANED_S = 0.1
+MAX_LOST_CPU_S = 0.1
 """The CPU time that may vanish from a sample: processes that end with their parent may not pass theirs on to anyone."""
 
 
@@ -136,7 +136,7 @@ class OthersSampler:
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
         """Return one `cpu` event of `others`, or none the first time; `members` are the pids of each instance."""
         now = time.monotonic_ns()
-        machine_s = machine.busy_s(*COUNTED)
+        machine_s = machine.busy_s(*COUNTED_STAT_FIELDS)
         servers = {pid for pids in members.values() for pid in pids}
         own_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
         own_s["run"] = sum(
@@ -152,7 +152,7 @@ class OthersSampler:
         if not previous:
             return []
         used_s = {name: total - previous.own_s.get(name, total) for name, total in own_s.items()}
-        if orphaned_s > ORPHANED_S or any(used_s[name] < -TICK_S for name in members):
+        if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -TICK_S for name in members):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
         return [

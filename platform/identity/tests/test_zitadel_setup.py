@@ -18,9 +18,9 @@ import pytest
 from standin_servers import Platform
 
 from blinkchamber.chart import secret_files
-from blinkchamber.clients.credentials import PATH
-from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest, guest_setup, in_days
-from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.clients.credentials import CLIENT_SECRET_PATH
+from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest, setup_for_user_chart, timestamp_in_days
+from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import minimal
@@ -35,7 +35,7 @@ Administration = runpy.run_path(str(Path(__file__).parents[3] / "tests/support/s
 
 @pytest.fixture
 def vault() -> Iterator[ScratchVault]:
-    with vaults() as scratch:
+    with scratch_vaults() as scratch:
         server = scratch.make("vault-0").start()
         secrets, files = server.folder / "given", CHART / "files" / "vault"
         secret_files.create(secrets, ["zitadel-password", "redis-password", "vault-clients-password"])
@@ -83,7 +83,7 @@ def test_the_suite_logs_in_with_what_the_set_up_has_stored(issuer: Issuer, vault
     assert zitadel.count("AddPersonalAccessToken") == 1
 
     suite = token_of(vault, given["chaos-role-id"], given["chaos-secret-id"])
-    assert generated.items() <= vault.ask("GET", PATH, token=suite).json()["data"]["data"].items()
+    assert generated.items() <= vault.ask("GET", CLIENT_SECRET_PATH, token=suite).json()["data"]["data"].items()
     own = token_of(vault, "clients", order.vault_password)
     assert vault.ask("GET", "secret/data/zitadel/masterkey", token=own).status_code == 403
 
@@ -96,8 +96,10 @@ def test_another_chart_gets_test_users_also_at_a_second_attempt(issuer: Issuer, 
     masterkey = Path(platform.nodes[0].environment["MASTERKEY_FILE"]).read_bytes()
     token, names = hmac.digest(masterkey, b"administrator", "sha256").hex(), ["a@shop.test", "b@shop.test"]
     with httpx.Client(base_url=issuer.url, trust_env=False) as client:
-        first, second = (guest_setup(client, token, 10).run(names, "Password-1", in_days(7)) for _ in range(2))
+        first, second = (
+            setup_for_user_chart(client, token, 10).run(names, "Password-1", timestamp_in_days(7)) for _ in range(2)
+        )
         assert first == second
         assert (first["client_id"], first["username"]) == (issuer.client_id, "a@shop.test\nb@shop.test")
         with pytest.raises(PlatformError, match=r"a test user logs in: .*password:400"):
-            guest_setup(client, token, 0).run(names, "Another-password-1", in_days(7))
+            setup_for_user_chart(client, token, 0).run(names, "Another-password-1", timestamp_in_days(7))

@@ -14,11 +14,11 @@ from typing import Any
 
 import click
 
-from blinkchamber.chart.chart_values import merged
+from blinkchamber.chart.chart_values import merge_as_helm
 from blinkchamber.own_chart import cluster, faults
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import installation
-from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, planned
+from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, install_plan
 from chaosblink.cli.options import one_line_errors_for, progress_printer
 from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
@@ -93,7 +93,7 @@ def chosen_values(choice: str, overrides: tuple[Path, ...]) -> dict[str, Any]:
             name in CHARTS.values() and isinstance(values, dict) for name, values in layer.items()
         ):
             raise Refusal(f"{file} must have its values below `postgresql-ha` and `redis`, as owner.yaml has")
-    return reduce(merged, layers)
+    return reduce(merge_as_helm, layers)
 
 
 def known_findings(choice: str) -> str:
@@ -109,9 +109,9 @@ def run(
     options = Options((experiment,), rounds=1, slow_machine=True, known=known).settled()
     with installation(kind, plan, say) as made:
         made.install()
-        faults.allow(kind, file)
+        faults.allow_chaos(kind, file)
         try:
-            return faults.run(kind, file, options, say, Earlier())[1]
+            return faults.run_experiments(kind, file, options, say, Earlier())[1]
         except PlatformError as error:
             click.echo(error, err=True)
             return []
@@ -169,10 +169,12 @@ def main(
         for store, name in CHARTS.items():
             (file := scratch / f"{name}.json").write_text(json.dumps(values[name], default=str))
             chart = Chart(str(with_dependency(source, name, scratch)), (str(file),), release=name, namespace=NAMESPACE)
-            plans[store] = stack.enter_context(planned(InstallRequest(chart), {}, lambda _: None))
+            plans[store] = stack.enter_context(install_plan(InstallRequest(chart), {}, lambda _: None))
         images = Images({"suite": "suite"})
         kind = stack.enter_context(
-            cluster.existing(existing, images) if existing else cluster.created(CLUSTER, 1, images, False, say)
+            cluster.borrowed_cluster(existing, images)
+            if existing
+            else cluster.new_cluster(CLUSTER, 1, images, False, say)
         )
         for store, plan in plans.items():
             wanted = [each for each in EXPERIMENTS if each.startswith(store) and each in (experiments or EXPERIMENTS)]

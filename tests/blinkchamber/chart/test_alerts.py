@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.locations import CHART
 from chaosblink.cli import main
 
@@ -204,4 +204,4 @@ def test_runbooks_name_only_commands_that_work() -> None:
     assert named
     for command, word in named:
         assert command in main.commands
-        assert command != "status" or word not in ALL, "status takes no component"
+        assert command != "status" or word not in COMPONENT_CLASSES, "status takes no component"

@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.chart import capacity
-from blinkchamber.chart.capacity import PARTS, Machine
+from blinkchamber.chart.capacity import OPTIONAL_PARTS, MachineResources
 from blinkchamber.cli import deploy
 from blinkchamber.cluster import release
 from blinkchamber.lifecycle import platform_life
@@ -26,20 +26,20 @@ GIB = 2**30
 
 def parts(target: str, cores: float, memory_gib: float) -> list[str]:
     """Return those that fit."""
-    chosen = capacity.fitting(target, Machine(cores, memory_gib))
-    return [part for part in PARTS if chosen[part]["enabled"]]
+    chosen = capacity.values_for_fitting_parts(target, MachineResources(cores, memory_gib))
+    return [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]]
 
 
 @pytest.mark.parametrize(
     ("target", "cores", "memory_gib", "fit"),
     [
-        ("local", 2, 24, list(PARTS)),
-        ("local", 2, 2, list(PARTS)),
+        ("local", 2, 24, list(OPTIONAL_PARTS)),
+        ("local", 2, 2, list(OPTIONAL_PARTS)),
         ("local", 2, 1.75, ["monitoring", "backup"]),
         ("local", 1, 24, []),
         ("local", 1.5, 24, ["monitoring"]),
         ("kind", 2, 24, []),
-        ("kind", 8, 31.2, list(PARTS)),
+        ("kind", 8, 31.2, list(OPTIONAL_PARTS)),
         ("kind", 8, 6.9, ["monitoring"]),
         ("kind", 8, 4, []),
     ],
@@ -48,28 +48,35 @@ def test_parts_that_fit_are_deployed(target: str, cores: float, memory_gib: floa
     assert parts(target, cores, memory_gib) == fit
 
 
-@pytest.mark.parametrize(("cores", "fit"), [(2, []), (2.3, ["monitoring", "backup"]), (4, list(PARTS))])
+@pytest.mark.parametrize(("cores", "fit"), [(2, []), (2.3, ["monitoring", "backup"]), (4, list(OPTIONAL_PARTS))])
 def test_zitadel_itself_leaves_less_room_for_parts(cores: float, fit: list[str]) -> None:
-    chosen = capacity.fitting("local", Machine(cores, 24), zitadel=True)
-    assert [part for part in PARTS if chosen[part]["enabled"]] == fit
+    chosen = capacity.values_for_fitting_parts("local", MachineResources(cores, 24), zitadel=True)
+    assert [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]] == fit
 
 
 def test_with_zitadel_itself_the_reason_for_a_missing_part_has_its_size() -> None:
-    values = load_values((json.dumps(capacity.fitting("local", Machine(2, 24), True)), "zitadel.program=release"))
-    assert "without monitoring, backup, mail, storage;" in capacity.summary("local", Machine(2, 24), values)
+    values = load_values(
+        (
+            json.dumps(capacity.values_for_fitting_parts("local", MachineResources(2, 24), True)),
+            "zitadel.program=release",
+        )
+    )
+    assert "without monitoring, backup, mail, storage;" in capacity.describe_fit(
+        "local", MachineResources(2, 24), values
+    )
     assert capacity.why_absent("prometheus", "local", values).endswith("(monitoring needs 2.2 cores)")
 
 
 def test_one_line_names_what_is_left_out_and_how_to_enable_it() -> None:
-    small = Machine(2, 1.75)
-    chosen = capacity.fitting("local", small)
-    assert capacity.summary("local", small, chosen) == (
+    small = MachineResources(2, 1.75)
+    chosen = capacity.values_for_fitting_parts("local", small)
+    assert capacity.describe_fit("local", small, chosen) == (
         "2 cores and 2 GiB of memory: without mail, storage; --set mail.enabled=true,storage.enabled=true adds them"
     )
-    assert "without storage;" in capacity.summary("local", small, chosen | {"mail": {"enabled": True}})
-    large = Machine(8, 32)
-    without = capacity.fitting("local", large) | {"mail": {"enabled": False}}
-    assert capacity.summary("local", large, without) == "8 cores and 32 GiB of memory: room for every part"
+    assert "without storage;" in capacity.describe_fit("local", small, chosen | {"mail": {"enabled": True}})
+    large = MachineResources(8, 32)
+    without = capacity.values_for_fitting_parts("local", large) | {"mail": {"enabled": False}}
+    assert capacity.describe_fit("local", large, without) == "8 cores and 32 GiB of memory: room for every part"
 
 
 @pytest.mark.parametrize(
@@ -77,7 +84,7 @@ def test_one_line_names_what_is_left_out_and_how_to_enable_it() -> None:
     [("prometheus", "monitoring", 3.2), ("dovecot", "mail", 3.4), ("videoapp", "storage", 3.5)],
 )
 def test_a_missing_server_names_the_cores_on_which_it_fits(component: str, part: str, cores: float) -> None:
-    values = load_values((json.dumps(capacity.fitting("kind", Machine(2, 24))),))
+    values = load_values((json.dumps(capacity.values_for_fitting_parts("kind", MachineResources(2, 24))),))
     assert capacity.why_absent(component, "kind", values) == f"{component} is not deployed ({part} needs {cores} cores)"
     assert part in parts("kind", cores, 24)
 
@@ -91,16 +98,16 @@ def test_more_cores_are_not_offered_where_they_would_not_help() -> None:
 
 
 def test_an_explicit_setting_wins(monkeypatch: pytest.MonkeyPatch) -> None:
-    by_size = json.dumps(capacity.fitting("local", Machine(1, 1)))
+    by_size = json.dumps(capacity.values_for_fitting_parts("local", MachineResources(1, 1)))
     values = load_values((by_size, "mail.enabled=true"))
-    assert [part for part in PARTS if values[part]["enabled"]] == ["mail"]
-    monkeypatch.setattr(release, "this_machine", lambda: Machine(8, 32))
-    chosen = release.values("kind-x", ("mail.enabled=false",), None)
-    assert [part for part in PARTS if chosen[part]["enabled"]] == ["monitoring", "backup", "storage"]
-    assert release.values("a-company", (), None) == {}
+    assert [part for part in OPTIONAL_PARTS if values[part]["enabled"]] == ["mail"]
+    monkeypatch.setattr(release, "this_machine", lambda: MachineResources(8, 32))
+    chosen = release.values_for_release("kind-x", ("mail.enabled=false",), None)
+    assert [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]] == ["monitoring", "backup", "storage"]
+    assert release.values_for_release("a-company", (), None) == {}
 
 
-def machine(root: Path, groups: str, files: dict[str, str]) -> Machine:
+def machine(root: Path, groups: str, files: dict[str, str]) -> MachineResources:
     """Return the capacity found with these cgroup files in /proc and /sys."""
     for name, text in {"proc/self/cgroup": groups, **{f"sys/fs/cgroup/{k}": v for k, v in files.items()}}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -121,7 +128,7 @@ def test_a_containers_limits_count_and_not_the_hosts(tmp_path: Path) -> None:
             "pids.current": "20\n",
         },
     )
-    assert found == Machine(0.5, 1, 0.75, 280)
+    assert found == MachineResources(0.5, 1, 0.75, 280)
 
 
 def test_the_limits_of_a_cgroup_v1_container_count(tmp_path: Path) -> None:
@@ -137,7 +144,7 @@ def test_the_limits_of_a_cgroup_v1_container_count(tmp_path: Path) -> None:
             "pids/pids.max": "100\n",
         },
     )
-    assert found == Machine(1, 1, 1, 100)
+    assert found == MachineResources(1, 1, 1, 100)
 
 
 def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_path: Path) -> None:
@@ -152,13 +159,13 @@ def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_p
 @pytest.mark.parametrize(
     ("machine", "why"),
     [
-        (Machine(2, 1), "needs 1.25 GiB of memory, and 1.00 are allowed here: .*--memory"),
-        (Machine(2, 8, processes=300), r"needs 800 processes .* 300 more .*ulimit -u\)$"),
-        (Machine(2, 8, processes=512), "or use --set monitoring.enabled=false,"),
+        (MachineResources(2, 1), "needs 1.25 GiB of memory, and 1.00 are allowed here: .*--memory"),
+        (MachineResources(2, 8, processes=300), r"needs 800 processes .* 300 more .*ulimit -u\)$"),
+        (MachineResources(2, 8, processes=512), "or use --set monitoring.enabled=false,"),
     ],
 )
 def test_up_refuses_limits_that_would_kill_its_servers(
-    machine: Machine, why: str, monkeypatch: pytest.MonkeyPatch
+    machine: MachineResources, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(capacity, "this_machine", lambda: machine)
     monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
@@ -166,15 +173,19 @@ def test_up_refuses_limits_that_would_kill_its_servers(
         platform_life.bring_up("small", (), "auto", print)
 
 
-@pytest.mark.parametrize(("memory_gib", "fit"), [(24, list(PARTS)), (6.9, ["monitoring"])])
+@pytest.mark.parametrize(("memory_gib", "fit"), [(24, list(OPTIONAL_PARTS)), (6.9, ["monitoring"])])
 def test_without_load_only_the_memory_limits_the_parts(memory_gib: float, fit: list[str]) -> None:
-    chosen = capacity.fitting_memory("kind", Machine(2, memory_gib))
-    assert [part for part in PARTS if chosen[part]["enabled"]] == fit
+    chosen = capacity.values_for_parts_fitting_memory("kind", MachineResources(2, memory_gib))
+    assert [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]] == fit
 
 
 @pytest.mark.parametrize(
     ("cores", "options", "removed"),
-    [(2, [], list(PARTS)), (2, ["--set", "mail.enabled=true"], ["monitoring", "backup", "storage"]), (4, [], [])],
+    [
+        (2, [], list(OPTIONAL_PARTS)),
+        (2, ["--set", "mail.enabled=true"], ["monitoring", "backup", "storage"]),
+        (4, [], []),
+    ],
 )
 def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     monkeypatch: pytest.MonkeyPatch, cores: int, options: list[str], removed: list[str]
@@ -182,7 +193,7 @@ def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     upgrades: list[object] = []
     deployed = SimpleNamespace(chosen_values=dict, upgrade=lambda chosen, _: upgrades.append(chosen))
     monkeypatch.setattr(release, "Release", lambda *_: deployed)
-    monkeypatch.setattr(release, "this_machine", lambda: Machine(cores, 24))
+    monkeypatch.setattr(release, "this_machine", lambda: MachineResources(cores, 24))
     done = CliRunner().invoke(deploy.main, ["fit", "--context=kind-blinkchamber", *options])
     assert done.exit_code == 0, done.output
     assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
@@ -205,11 +216,11 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
     monkeypatch.delattr("os.sched_getaffinity")
     monkeypatch.setattr("psutil.cpu_count", lambda **_: 10)
     monkeypatch.setattr("subprocess.check_output", lambda *_, **__: b"4 8589934592\n")
-    assert capacity.this_machine() == capacity.Machine(4, 8)
+    assert capacity.this_machine() == capacity.MachineResources(4, 8)
 
 
-@pytest.mark.parametrize(("slowness", "kept"), [(2, list(PARTS)), (3, [])])
+@pytest.mark.parametrize(("slowness", "kept"), [(2, list(OPTIONAL_PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
     samples = [Event(at, MACHINE_EVENT, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
     monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
-    assert parts("local", capacity.scaled_to_speed(Machine(2, 8)).cores, 8) == kept
+    assert parts("local", capacity.scaled_to_speed(MachineResources(2, 8)).cores, 8) == kept

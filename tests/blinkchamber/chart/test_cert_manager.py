@@ -6,9 +6,9 @@ import base64
 
 from cloudcoil.models.cert_manager.v1 import Certificate, Issuer
 
-from blinkchamber.chart.chart_names import VAULT_INIT
+from blinkchamber.chart.chart_names import VAULT_INIT_SECRET
 from blinkchamber.cluster import cert_manager, generated
-from blinkchamber.servers.certificate_secrets import Secrets
+from blinkchamber.servers.certificate_secrets import SecretStore
 from chaosblink.platforms.kubernetes.api import Api
 from tests.support.chart.kept import Kept
 from tests.support.chart.objects import Objects, Render, named, of_kind
@@ -24,7 +24,7 @@ def installed(api: Api) -> list[dict[str, object]]:
     """The certificates that cert-manager is given by an installation."""
     generated.ensure_secrets(api)
     authority, _ = generated.ensure_certificates(api, renewed=True)
-    return cert_manager.wanted(api, authority)
+    return cert_manager.prepare_renewals(api, authority)
 
 
 def unknown(given: object, read: object) -> object:
@@ -51,31 +51,31 @@ def test_a_certificate_is_renewed_before_the_platform_would_do_it(render: Render
 def test_without_cert_manager_none_of_its_objects_is_rendered(objects: Objects, api: Api, kept: Kept) -> None:
     assert not [item for item in objects if item["kind"] in MODELS]
     assert installed(api) == []
-    assert not [place for place in kept.secrets if cert_manager.ISSUER in place]
+    assert not [place for place in kept.secrets if cert_manager.ISSUER_SECRET in place]
 
 
 def test_a_new_installation_has_every_certificate_renewed(api: Api, kept: Kept) -> None:
-    kept.served = {cert_manager.VERSION}
+    kept.served = {cert_manager.API_PATH}
     assert len(installed(api)) == len(generated.CERTIFICATES)
     password = kept.secrets["blinkchamber", generated.SECRET]["vault-certificates-password"]
-    logins = {data["secret-id"] for (_, name), data in kept.secrets.items() if name == cert_manager.ISSUER}
+    logins = {data["secret-id"] for (_, name), data in kept.secrets.items() if name == cert_manager.ISSUER_SECRET}
     assert logins == {password}
-    kept.secrets[VAULT_INIT] = {"done": "eA=="}  # the next upgrade
+    kept.secrets[VAULT_INIT_SECRET] = {"done": "eA=="}  # the next upgrade
     assert len(installed(api)) == len(generated.CERTIFICATES)
 
 
 def test_a_vault_that_never_got_the_key_is_asked_for_nothing(api: Api, kept: Kept) -> None:
-    kept.served, kept.secrets[VAULT_INIT] = {cert_manager.VERSION}, {"done": "eA=="}
+    kept.served, kept.secrets[VAULT_INIT_SECRET] = {cert_manager.API_PATH}, {"done": "eA=="}
     assert installed(api) == []
 
 
 def test_issuers_trust_a_new_ca_as_well(api: Api, kept: Kept) -> None:
-    kept.served = {cert_manager.VERSION}
+    kept.served = {cert_manager.API_PATH}
     installed(api)
-    place = Secrets(api)
+    place = SecretStore(api)
     place.trust(place.trusted() * 2)
     for namespace in cert_manager.NAMESPACES:
-        assert base64.b64decode(kept.secrets[namespace, cert_manager.ISSUER]["ca.crt"]).count(b"BEGIN") == 2
+        assert base64.b64decode(kept.secrets[namespace, cert_manager.ISSUER_SECRET]["ca.crt"]).count(b"BEGIN") == 2
 
 
 def test_its_controller_reaches_vault(render: Render) -> None:

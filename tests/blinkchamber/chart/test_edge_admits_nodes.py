@@ -17,7 +17,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from chaosblink.waiting import until
 from tests.support.chart.ports import reserved_port
 from tests.support.chart.running_edge import running_edge
@@ -154,7 +154,7 @@ def watched(tmp_path: Path) -> Iterator[tuple[Nodes, queue.Queue[str]]]:
     account = tmp_path / "account"
     account.mkdir()
     (account / "token").write_text("the-token")
-    Authority("api").issue(account, [], ["kubernetes.default.svc"])
+    CertificateAuthority("api").issue(account, [], ["kubernetes.default.svc"])
 
     class Api(BaseHTTPRequestHandler):
         def do_GET(self) -> None:

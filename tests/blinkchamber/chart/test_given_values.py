@@ -6,10 +6,16 @@ import socket
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.chart_values import complete, defaults, from_options, is_own_host, webhook_host
-from blinkchamber.cluster.release import values as for_cluster
+from blinkchamber.chart.chart_values import (
+    defaults_by_dotted_key,
+    from_options,
+    is_localhost,
+    webhook_host,
+    with_chart_defaults,
+)
+from blinkchamber.cluster.release import values_for_release
 from blinkchamber.lifecycle.platform_life import unreachable_webhook
-from blinkchamber.local.environment import environment
+from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
@@ -17,7 +23,7 @@ from chaosblink.platforms import PlatformError
 
 def refused(*sets):
     with pytest.raises(PlatformError) as caught:
-        complete(from_options((), sets, ()))
+        with_chart_defaults(from_options((), sets, ()))
     assert "\n" not in str(caught.value)
     return str(caught.value)
 
@@ -47,10 +53,10 @@ def test_an_invalid_alert_address_is_refused_without_showing_its_secrets(url):
 @pytest.mark.parametrize("host", ["localhost", "x.localhost", "127.0.0.1", "[::1]", "0.0.0.0", socket.gethostname()])
 def test_local_alert_addresses_are_distinguished_from_remote_ones(host):
     values = load_values((f"servers.alertmanager.env.ALERT_WEBHOOK=http://me:secret@{host}:8000/x",))
-    assert is_own_host(webhook_host(values))
-    assert not is_own_host("198.18.0.254")
-    assert not is_own_host("alerts.test")
-    assert not is_own_host(webhook_host(load_values()))
+    assert is_localhost(webhook_host(values))
+    assert not is_localhost("198.18.0.254")
+    assert not is_localhost("alerts.test")
+    assert not is_localhost(webhook_host(load_values()))
 
 
 @pytest.mark.parametrize(("host", "reached"), [("198.18.1.254", True), ("198.18.0.254", False), ("alerts.test", False)])
@@ -99,7 +105,7 @@ def test_an_unknown_key_is_refused_and_its_file_named(tmp_path):
 
 
 def test_one_postgresql_server_may_acknowledge_alone():
-    complete(
+    with_chart_defaults(
         from_options(
             (),
             ("postgresql-ha.postgresql.replicaCount=1,postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local",),
@@ -113,11 +119,11 @@ def test_one_postgresql_server_may_acknowledge_alone():
 def test_a_start_script_gets_the_same_text_on_both_targets(tmp_path, setting):
     sets = (f"redis.env.PROBE={setting}",)
     texts = helm.render(
-        CHART, for_cluster("elsewhere", sets, None) | {"tls": {"caBundle": ""}}, name="x", namespace="x"
+        CHART, values_for_release("elsewhere", sets, None) | {"tls": {"caBundle": ""}}, name="x", namespace="x"
     )
     (rendered,) = set(re.findall(r"name: PROBE, value: (.*)}", texts["blinkchamber/templates/redis.yaml"]))
     layout = Layout("x", load_values(sets), "198.18.0", namespaces=True)
-    local = environment(layout, tmp_path, layout.instances("redis")[0])["PROBE"]
+    local = start_script_variables(layout, tmp_path, layout.instances("redis")[0])["PROBE"]
     assert rendered == f'"{local}"'
     assert local == {"True": "true"}.get(setting, setting)
 
@@ -153,14 +159,14 @@ def test_the_schema_names_the_variables_that_the_start_scripts_read(place):
     text = "\n".join(file.read_text() for file in files)
     read = set(re.findall(r"\$\{([A-Z][A-Z0-9_]+):[-=?]", text))
     read |= set(re.findall(r'read\.\w+\("([A-Z_]+)"', text))
-    known = {key.rpartition(".")[2] for key in defaults() if key.rpartition(".")[0] == place}
+    known = {key.rpartition(".")[2] for key in defaults_by_dotted_key() if key.rpartition(".")[0] == place}
     read |= WITHOUT_EFFECT.get(place, set())
     assert known == read - set(GIVEN_BY_THE_PLATFORM.split()) - OF_THE_SCRIPT_ITSELF
 
 
 def from_file(folder, text):
     (folder / "mine.yaml").write_text(text)
-    return complete(from_options((folder / "mine.yaml",), (), ()))
+    return with_chart_defaults(from_options((folder / "mine.yaml",), (), ()))
 
 
 @pytest.mark.parametrize("text", ["no", "off", "Yes", "y", "1.10", "010", "1e3", "12:30", "0x1F", "2024-01-02", "true"])
@@ -181,7 +187,10 @@ zitadel: {replicaCount: 010, env: {SEED_USERS: 050}}
     assert values["vault"]["env"]["VAULT_AUTO_UNSEAL"] == "true"
     assert values["servers"]["backup"]["env"].items() >= {"VAULT_AUTO_UNSEAL": "true", "SIZE": "1000000"}.items()
     assert (values["zitadel"]["replicaCount"], values["zitadel"]["env"]["SEED_USERS"]) == (10, "50")
-    assert complete(from_options((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
+    assert (
+        with_chart_defaults(from_options((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"]
+        == "50"
+    )
 
 
 @pytest.mark.parametrize(
@@ -199,4 +208,4 @@ def test_a_file_that_cannot_work_is_refused(tmp_path, text, said):
 
 @pytest.mark.parametrize("text", ["", "# nothing yet\n", "---\n"])
 def test_an_empty_file_changes_nothing(tmp_path, text):
-    assert from_file(tmp_path, text) == complete({})
+    assert from_file(tmp_path, text) == with_chart_defaults({})

@@ -49,19 +49,19 @@ def stand_in(tmp_path, monkeypatch):
         program = tmp_path / folder / "helm"
         program.write_text(f'#!/bin/sh\n[ "$1" = version ] && echo v{version} && exit\n{script}\n')
         program.chmod(0o755)
-        helm.program.cache_clear()
+        helm.helm_path.cache_clear()
         return str(program)
 
     yield write
-    helm.program.cache_clear()
+    helm.helm_path.cache_clear()
 
 
 def test_the_users_own_helm_comes_first_unless_it_is_too_old(stand_in):
     stand_in("path", "3.19.0")
     with pytest.raises(PlatformError, match=r"missing program: helm 4 or later; .*kind/helm\.sh"):
-        helm.program()
-    assert stand_in("bin", "4.2.0") == helm.program()
-    assert stand_in("path", "4.0.1") == helm.program()
+        helm.helm_path()
+    assert stand_in("bin", "4.2.0") == helm.helm_path()
+    assert stand_in("path", "4.0.1") == helm.helm_path()
 
 
 def test_values_stay_out_of_the_process_list_and_no_variable_redirects_helm(stand_in, monkeypatch):

@@ -13,12 +13,12 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
 from blinkchamber import helm
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.chart.chart_names import VAULT_INIT
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.chart.chart_names import VAULT_INIT_SECRET
 from blinkchamber.cluster import generated, vault_product
-from blinkchamber.cluster.images import unused as left_out
-from blinkchamber.cluster.release import Release, images, values
-from blinkchamber.servers.certificate_secrets import Secrets
+from blinkchamber.cluster.images import unused_images
+from blinkchamber.cluster.release import Release, image_values, values_for_release
+from blinkchamber.servers.certificate_secrets import SecretStore
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, NotFound, api_for_context
 from tests.support.chart.kept import Kept
@@ -96,7 +96,7 @@ def lifetime(kept: Kept, namespace: str, name: str) -> datetime.timedelta:
 def test_a_new_vault_gets_the_key_and_renews_one_day_certificates(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
     authority, _ = generated.ensure_certificates(api, renewed=True)
-    handed_on = base64.b64decode(kept.secrets[VAULT_INIT]["ca.pem"])
+    handed_on = base64.b64decode(kept.secrets[VAULT_INIT_SECRET]["ca.pem"])
     assert authority.encode() in handed_on
     assert load_pem_private_key(handed_on, None)
     assert lifetime(kept, "ingress", "edge-tls") < datetime.timedelta(hours=26)
@@ -104,15 +104,15 @@ def test_a_new_vault_gets_the_key_and_renews_one_day_certificates(api: Api, kept
 
 def test_the_key_is_not_handed_out_once_vault_is_set_up(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
-    kept.secrets[VAULT_INIT] = {"done": "eA=="}
+    kept.secrets[VAULT_INIT_SECRET] = {"done": "eA=="}
     generated.ensure_certificates(api, renewed=True)
-    assert set(kept.secrets[VAULT_INIT]) == {"done"}
+    assert set(kept.secrets[VAULT_INIT_SECRET]) == {"done"}
     assert lifetime(kept, "ingress", "edge-tls") > generated.LIFETIME
 
 
 def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kept: Kept, tmp_path: Path) -> None:
     generated.ensure_certificates(api)
-    place, authority = Secrets(api), Authority("next")
+    place, authority = SecretStore(api), CertificateAuthority("next")
     trusted = [*place.trusted(), x509.load_pem_x509_certificate(authority.certificate())]
     place.trust(trusted)
     assert place.trusted() == trusted
@@ -163,7 +163,7 @@ def test_volumes_of_an_earlier_release_are_openbaos_unless_the_user_says_otherwi
 def test_images_env_becomes_values(tmp_path: Path) -> None:
     file = tmp_path / "images.env"
     file.write_text("redis=registry.test:5000/redis:abc\nbase=blinkchamber.test/base:1\n\n")
-    assert images(file) == {"images": {"redis": {"repository": "registry.test:5000/redis", "tag": "abc"}}}
+    assert image_values(file) == {"images": {"redis": {"repository": "registry.test:5000/redis", "tag": "abc"}}}
 
 
 @pytest.mark.parametrize("line", ["redis", "redis=blinkchamber.test/redis", "redis=registry.test:5000/redis"])
@@ -171,26 +171,29 @@ def test_a_line_without_a_tag_is_refused(tmp_path: Path, line: str) -> None:
     file = tmp_path / "images.env"
     file.write_text(line)
     with pytest.raises(PlatformError, match="is not name=repository:tag"):
-        images(file)
+        image_values(file)
 
 
 def test_a_missing_images_file_is_one_line(tmp_path: Path) -> None:
     with pytest.raises(PlatformError, match="build the images first"):
-        images(tmp_path / "none")
+        image_values(tmp_path / "none")
 
 
 def test_kind_gets_its_values_and_overrides_come_last() -> None:
-    assert values("kind-x", (), None)["scheduling"] == {"avoidSuiteNode": True, "tolerateControlPlane": True}
-    chosen = values("kind-x", ("scheduling.avoidSuiteNode=false", "zitadel.replicaCount=3"), None)
+    assert values_for_release("kind-x", (), None)["scheduling"] == {
+        "avoidSuiteNode": True,
+        "tolerateControlPlane": True,
+    }
+    chosen = values_for_release("kind-x", ("scheduling.avoidSuiteNode=false", "zitadel.replicaCount=3"), None)
     assert chosen["scheduling"] == {"avoidSuiteNode": False, "tolerateControlPlane": True}
     assert chosen["zitadel"] == {"replicaCount": 3, "env": {"GOMAXPROCS": "1", "BCRYPT_COST": "4"}}
-    assert values("production", (), None) == {}
-    assert values("kind-x", ("edge.replicaCount=3",), None, upgrade=True) == {"edge": {"replicaCount": 3}}
+    assert values_for_release("production", (), None) == {}
+    assert values_for_release("kind-x", ("edge.replicaCount=3",), None, upgrade=True) == {"edge": {"replicaCount": 3}}
 
 
 def test_a_malformed_override_is_refused_in_one_line() -> None:
     with pytest.raises(PlatformError, match="--set a"):
-        values("production", ("a",), None)
+        values_for_release("production", ("a",), None)
 
 
 def test_an_unknown_context_lists_the_known_ones(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -211,7 +214,7 @@ def test_a_machine_without_a_kubeconfig_is_one_line(monkeypatch: pytest.MonkeyPa
 def test_images_of_servers_that_are_off_are_not_built() -> None:
     def unused(enabled: str) -> set[str]:
         parts = f'{{"backup": {{"enabled": {enabled}}}, "monitoring": {{"enabled": {enabled}}}}}'
-        return {*left_out("kind-x", (parts,))}
+        return {*unused_images("kind-x", (parts,))}
 
     assert {"backup", "prometheus"} <= unused("false")
     assert not {"backup", "prometheus", "suite", "postgresql"} & unused("true")
@@ -243,7 +246,7 @@ def replace_ca(api: Api) -> None:
         generated.put_ca(api, namespace, NEXT_CA)
 
 
-NEXT_CA = Authority("next", generated.LIFETIME).certificate().decode()
+NEXT_CA = CertificateAuthority("next", generated.LIFETIME).certificate().decode()
 
 
 def test_an_upgrade_replaces_pods_for_new_certificates_but_not_for_a_renewed_ca(api: Api, kept: Kept) -> None:
@@ -269,7 +272,7 @@ def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
 
     monkeypatch.setattr(generated, "put_webhook_ca", lambda _, bundle: trusted.append(bundle))
     monkeypatch.setattr(Release, "chosen_values", lambda *_: {"tls": {"caBundle": "earlier"}})
-    monkeypatch.setattr("blinkchamber.cluster.release.rendered", lambda _: [])
+    monkeypatch.setattr("blinkchamber.cluster.release.render_chart", lambda _: [])
     monkeypatch.setattr(Release, "_roll_back", roll_back)
     monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
     with pytest.raises(PlatformError, match="refused"):

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.chart.chart_names import STARTS_AS_ROOT
+from blinkchamber.chart.chart_names import NAMESPACES_ALLOWING_ROOT
 from blinkchamber.cluster import generated
 from blinkchamber.locations import CHART
 from tests.support.chart.objects import Objects, container, env, of_kind, pod_templates
@@ -52,7 +52,7 @@ def test_every_pod_says_which_component_it_is(objects: Objects) -> None:
 def test_every_pod_is_confined(objects: Objects) -> None:
     for name, pod in pod_templates(objects).items():
         whole, own = pod["spec"]["securityContext"], container(pod)["securityContext"]
-        as_root = name in STARTS_AS_ROOT
+        as_root = name in NAMESPACES_ALLOWING_ROOT
         assert whole["runAsNonRoot"] is not as_root, name
         assert (whole["runAsUser"] > 0) is not as_root, name
         assert whole["seccompProfile"] == {"type": "RuntimeDefault"}, name

@@ -10,7 +10,15 @@ from types import SimpleNamespace
 import pytest
 import redis
 
-from blinkchamber.chart.chart_values import Values, cheap, complete, laid_over, overridden, security_of, without_nulls
+from blinkchamber.chart.chart_values import (
+    Values,
+    apply_overrides,
+    cheap_security_values,
+    merge_keeping_nulls,
+    security_values_of,
+    with_chart_defaults,
+    without_nulls,
+)
 from blinkchamber.cluster import release
 from blinkchamber.local.layout import load_values
 from blinkchamber.locations import CHART
@@ -21,7 +29,7 @@ from tests.support.chart import redis_set
 from tests.support.chart.objects import Render, env, pod_templates
 
 SAFE = yaml_files.read_yaml(CHART / "values-safe.yaml")
-OF_0_7_0 = laid_over(complete(cheap()), {"redis": {"sentinel": {"auth": None}}})
+OF_0_7_0 = merge_keeping_nulls(with_chart_defaults(cheap_security_values()), {"redis": {"sentinel": {"auth": None}}})
 Upgrade = Callable[[str, Values, Values], Values]
 
 
@@ -37,12 +45,16 @@ def test_helm_by_itself_deploys_safe_values(render: Render) -> None:
 
 
 def test_only_local_and_kind_platforms_get_the_cheap_values() -> None:
-    assert security_of(load_values()) == security_of(complete(release.values("kind-x", (), None))) == cheap()
-    assert security_of(complete(release.values("production", (), None))) == SAFE
+    assert (
+        security_values_of(load_values())
+        == security_values_of(with_chart_defaults(release.values_for_release("kind-x", (), None)))
+        == cheap_security_values()
+    )
+    assert security_values_of(with_chart_defaults(release.values_for_release("production", (), None))) == SAFE
 
 
 def test_the_safe_file_undoes_the_cheap_one() -> None:
-    assert complete(laid_over(cheap(), SAFE)) == complete({})
+    assert with_chart_defaults(merge_keeping_nulls(cheap_security_values(), SAFE)) == with_chart_defaults({})
 
 
 @pytest.fixture
@@ -51,7 +63,7 @@ def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
     monkeypatch.setattr(release, "api_for_context", lambda context: SimpleNamespace(cluster=context))
     monkeypatch.setattr(release, "Applier", lambda _: None)
     monkeypatch.setattr(release, "take_over_fields", lambda *_: None)
-    monkeypatch.setattr(release, "rendered", lambda _: [])
+    monkeypatch.setattr(release, "render_chart", lambda _: [])
     monkeypatch.setattr(release.Release, "_ensure_generated", lambda *_: {})
 
     def upgraded(context: str, defaults: Values, chosen: Values) -> Values:
@@ -65,26 +77,28 @@ def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
 
         monkeypatch.setattr(release.helm, "run", run)
         release.Release(context, lambda _: None).upgrade(chosen)
-        return complete(given)
+        return with_chart_defaults(given)
 
     return upgraded
 
 
 @pytest.mark.parametrize("context", ["production", "kind-x"])
 def test_an_upgrade_keeps_the_deployed_values(upgrade: Upgrade, context: str) -> None:
-    assert security_of(upgrade(context, OF_0_7_0, {})) == cheap()
-    assert security_of(upgrade(context, complete({}), {})) == SAFE
+    assert security_values_of(upgrade(context, OF_0_7_0, {})) == cheap_security_values()
+    assert security_values_of(upgrade(context, with_chart_defaults({}), {})) == SAFE
 
 
 def test_an_upgrade_takes_a_new_cost(upgrade: Upgrade) -> None:
     chosen = {"zitadel": {"env": {"BCRYPT_COST": "13"}}}
-    assert security_of(upgrade("production", OF_0_7_0, chosen)) == laid_over(cheap(), chosen)
+    assert security_values_of(upgrade("production", OF_0_7_0, chosen)) == merge_keeping_nulls(
+        cheap_security_values(), chosen
+    )
 
 
 @pytest.mark.parametrize("key", ["tls.everywhere", "redis.sentinel.auth"])
 def test_an_upgrade_refuses_a_switch_that_would_split_the_servers(upgrade: Upgrade, key: str) -> None:
     with pytest.raises(PlatformError, match=f"^{key} cannot be changed .* install it again"):
-        upgrade("production", OF_0_7_0, overridden({}, (f"{key}=true",)))
+        upgrade("production", OF_0_7_0, apply_overrides({}, (f"{key}=true",)))
 
 
 def test_redis_fails_over_and_writes_alone_with_sentinels_that_need_the_password(tmp_path: Path) -> None:

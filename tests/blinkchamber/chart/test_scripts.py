@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.locations import CHART
 from tests.support.chart.objects import Render, env, pod_templates
 from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
@@ -175,7 +175,7 @@ def edge_with_names(render: Render, tmp_path: Path, **given: str) -> str:
     check.write_text(f'#!/bin/sh\nshift\ncat "$4"\nexec {haproxy} -c "$@"\n')
     check.chmod(0o755)
     tls = tmp_path / "tls"
-    Authority("test").issue(tls, [], ["edge"])
+    CertificateAuthority("test").issue(tls, [], ["edge"])
     variables = env(pod_templates(render(""))["edge"])
     return start("edge", tmp_path, variables | given, INSTANCE="edge-0", HAPROXY=str(check), TLS=str(tls))
 

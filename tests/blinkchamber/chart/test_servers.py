@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.chart_values import complete
+from blinkchamber.chart.chart_values import with_chart_defaults
 from blinkchamber.cluster import cert_manager, generated
-from blinkchamber.components import ALL, NAMES
+from blinkchamber.components import COMPONENT_CLASSES, COMPONENT_NAMES
 from chaosblink import components
 from tests.support.chart.objects import Objects, Render, container, env, named, of_kind, pod_templates
 
@@ -42,10 +42,10 @@ def test_it_has_a_certificate_of_its_own(objects: Objects) -> None:
     assert [source["secret"]["name"] for source in sources if "secret" in source] == ["thing-tls"]
 
 
-@pytest.mark.parametrize("kind", ALL.values(), ids=NAMES)
+@pytest.mark.parametrize("kind", COMPONENT_CLASSES.values(), ids=COMPONENT_NAMES)
 def test_a_server_listens_where_its_module_says(render: Render, kind: type[components.Server]) -> None:
     pods = [pod for pod in pod_templates(render("")).values() if container(pod)["name"] == kind.name]
-    only_on = complete({})["servers"].get(kind.name, {}).get("onlyOn", "")
+    only_on = with_chart_defaults({})["servers"].get(kind.name, {}).get("onlyOn", "")
     assert bool(pods) == (only_on != "local")
     for pod in pods:
         assert kind.port in [port["containerPort"] for port in container(pod)["ports"]]
@@ -84,7 +84,7 @@ def test_the_certificate_server_may_change_only_the_secrets_of_certificates(rend
                 assert rule["resourceNames"]
                 if rule["resources"] == ["secrets"]:
                     may |= {(role["metadata"]["namespace"], name) for name in rule["resourceNames"]}
-    issuers = {(namespace, cert_manager.ISSUER) for namespace in cert_manager.NAMESPACES}
+    issuers = {(namespace, cert_manager.ISSUER_SECRET) for namespace in cert_manager.NAMESPACES}
     assert may == {(namespace, name) for namespace, name, _ in generated.CERTIFICATES} | issuers
 
 

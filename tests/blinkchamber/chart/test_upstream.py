@@ -13,14 +13,14 @@ import pytest
 import yaml
 
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import complete, merged
+from blinkchamber.chart.chart_values import merge_as_helm, with_chart_defaults
 from blinkchamber.clients.zitadel_setup import BCRYPT_COST
-from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
+from blinkchamber.cluster.upstream import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from chaosblink.system import yaml_files
 from tests.support.chart.objects import Objects, env, of_kind, pod_templates
 from tests.support.chart.pod_security import refused
 
-RELEASES = {release["name"]: release for release in releases()}
+RELEASES = {release["name"]: release for release in pinned_releases()}
 Json = dict[str, Any]
 
 SETS_ITS_USER: Json = {"runAsNonRoot": True, "runAsUser": 100, "runAsGroup": 1000, "fsGroup": 1000}
@@ -80,8 +80,8 @@ def objects_of(file: str) -> Objects:
 
 
 def test_our_chart_can_be_installed_beside_them(render: Callable[[str], Objects]) -> None:
-    complete(replaced())
-    off = [f"{key}.enabled=false" for key, value in replaced().items() if value.get("enabled") is False]
+    with_chart_defaults(values_without_stand_ins())
+    off = [f"{key}.enabled=false" for key, value in values_without_stand_ins().items() if value.get("enabled") is False]
     off.append("network.policies=false")
     assert len(off) == 5
     objects = render(",".join(off))
@@ -96,7 +96,7 @@ def test_our_chart_can_be_installed_beside_them(render: Callable[[str], Objects]
 @pytest.mark.parametrize("product", PODS)
 def test_its_namespace_admits_its_pods(product: str) -> None:
     name, pod, container, whole, own = PODS[product]
-    merge = merged if name == "zitadel" else lambda default, given: given or default
+    merge = merge_as_helm if name == "zitadel" else lambda default, given: given or default
     spec = {
         "securityContext": merge(whole, value(name, pod) or {}),
         "containers": [{"name": "server", "securityContext": merge(own, value(name, container) or {})}],
@@ -124,7 +124,7 @@ def test_vaults_services_drop_a_dead_leader() -> None:
 
 def test_vault_gets_as_much_cpu_as_its_stand_in() -> None:
     """With 30m, it misses its heartbeats on a full node."""
-    requests = complete({})["resources"]["vault"]["requests"]
+    requests = with_chart_defaults({})["resources"]["vault"]["requests"]
     assert value("vault", "server.resources.requests.cpu") == requests["cpu"]
 
 
@@ -218,7 +218,9 @@ def test_mailus_redis_gets_updates() -> None:
 
 def test_the_backup_server_knows_who_unseals_vault() -> None:
     by_hand = {"VAULT_AUTO_UNSEAL": "false"}
-    assert replaced()["vault"]["env"] == replaced()["servers"]["backup"]["env"] == by_hand
+    assert (
+        values_without_stand_ins()["vault"]["env"] == values_without_stand_ins()["servers"]["backup"]["env"] == by_hand
+    )
 
 
 def test_products_live_in_namespaces_of_the_platform() -> None:

@@ -11,7 +11,7 @@ import httpx
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.chart.chart_values import cheap, complete, laid_over
+from blinkchamber.chart.chart_values import cheap_security_values, merge_keeping_nulls, with_chart_defaults
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import SetupRequest
 from blinkchamber.cluster import generated, release, upstream, zitadel
@@ -114,7 +114,9 @@ class Cluster(Kept):
             self.values[name] = values
             self.done.append(name)
             if name == "zitadel":
-                self.secrets.setdefault(zitadel.ADMINISTRATOR, {"pat": base64.b64encode(b"admin-token\n").decode()})
+                self.secrets.setdefault(
+                    zitadel.ADMIN_TOKEN_SECRET, {"pat": base64.b64encode(b"admin-token\n").decode()}
+                )
 
         def uninstall(_within: int) -> None:
             del self.releases[namespace, name]
@@ -135,7 +137,7 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
         return httpx.Response(200, text=manifest, request=httpx.Request("GET", address))
 
     monkeypatch.setattr(upstream.httpx, "get", download)
-    monkeypatch.setattr(upstream, "read_deployed", lambda _: complete(cluster.values["blinkchamber"]))
+    monkeypatch.setattr(upstream, "read_deployed", lambda _: with_chart_defaults(cluster.values["blinkchamber"]))
     monkeypatch.setattr(zitadel, "output_of", cluster.execute)
     monkeypatch.setattr(upstream.helm, "Helm", cluster.helm)
     return cluster
@@ -159,7 +161,9 @@ def platform(kept: Cluster, api: Api, monkeypatch: pytest.MonkeyPatch) -> Simple
 
 
 def install(platform: SimpleNamespace, chosen: Json | None = None) -> None:
-    upstream.install_all(platform, laid_over(cheap(), chosen or {}), False, 600, lambda _: None)
+    upstream.install_all(
+        platform, merge_keeping_nulls(cheap_security_values(), chosen or {}), False, 600, lambda _: None
+    )
 
 
 def test_each_product_is_installed_after_its_prerequisites(platform: SimpleNamespace, kept: Cluster) -> None:
@@ -248,14 +252,16 @@ def test_a_failed_set_up_leaves_no_pod(
 
 
 def test_a_missing_token_of_the_administrator_is_named(platform: SimpleNamespace, kept: Cluster) -> None:
-    kept.secrets[zitadel.ADMINISTRATOR] = {}
+    kept.secrets[zitadel.ADMIN_TOKEN_SECRET] = {}
     with pytest.raises(PlatformError, match="IAM_OWNER as `pat` in identity/iam-admin-pat"):
         install(platform)
 
 
 def test_a_vault_that_is_set_up_by_hand_has_no_role_for_it(platform: SimpleNamespace, kept: Cluster) -> None:
     said: list[str] = []
-    upstream.install_all(platform, cheap() | {"vault": {"setup": {"enabled": False}}}, False, 600, said.append)
+    upstream.install_all(
+        platform, cheap_security_values() | {"vault": {"setup": {"enabled": False}}}, False, 600, said.append
+    )
     assert "set-up" not in kept.done
     assert said[-1].endswith("the suite cannot log in")
 

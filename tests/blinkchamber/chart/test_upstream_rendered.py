@@ -13,9 +13,9 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import merged
+from blinkchamber.chart.chart_values import merge_as_helm
 from blinkchamber.cluster import generated, layouts, zitadel
-from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
+from blinkchamber.cluster.upstream import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from blinkchamber.locations import CHART
 from chaosblink.system import yaml_files
 from tests.support.chart.objects import Objects, pod_templates
@@ -25,7 +25,7 @@ from tests.support.chart.third_party import CHARTS
 pytestmark = pytest.mark.skipif(not CHARTS.is_dir(), reason="the charts of others are not here: CHAOSBLINK_CHARTS")
 
 MADE = {"zitadel-masterkey", "zitadel-config", "login-client", "vault-injector-certs", "cert-manager-webhook-ca"}
-MADE |= {chart_names.CA}
+MADE |= {chart_names.CA_CONFIG_MAP}
 """What the installer, ZITADEL's first Job, Vault's injector and cert-manager create."""
 REFERS = {
     **dict.fromkeys(("secret", "secretKeyRef", "secretRef"), "Secret"),
@@ -46,13 +46,15 @@ def documents(texts: dict[str, str]) -> Iterator[dict[str, Any]]:
 @pytest.fixture(scope="module")
 def deployed(has_helm: None) -> Objects:  # noqa: ARG001
     """Every object of all releases, each with its namespace."""
-    found = list(documents(helm.render(CHART, replaced(), name=chart_names.RELEASE, namespace="blinkchamber")))
-    for release in releases():
+    found = list(
+        documents(helm.render(CHART, values_without_stand_ins(), name=chart_names.RELEASE, namespace="blinkchamber"))
+    )
+    for release in pinned_releases():
         texts = helm.render(
             CHARTS / release["chart"], values_of(release), name=release["name"], namespace=release["namespace"]
         )
         for each in documents(texts):
-            found.append(merged({"metadata": {"namespace": release["namespace"]}}, each))
+            found.append(merge_as_helm({"metadata": {"namespace": release["namespace"]}}, each))
         if "beside" in release:
             found += yaml_files.load_all((UPSTREAM / release["beside"]).read_text())
     return found
@@ -67,13 +69,13 @@ def test_every_namespace_admits_its_pods(deployed: Objects) -> None:
         if item["kind"] in ("Deployment", "StatefulSet", "Job", "CronJob", "DaemonSet"):
             for name, pod in pod_templates([item]).items():
                 level = "restricted" if place(item) in generated.SECRETS_BY_NAMESPACE else "privileged"
-                level = "baseline" if place(item) in chart_names.STARTS_AS_ROOT.values() else level
+                level = "baseline" if place(item) in chart_names.NAMESPACES_ALLOWING_ROOT.values() else level
                 assert level == "privileged" or refused(level, pod["spec"]) == [], f"{place(item)}/{name}"
 
 
 def test_every_secret_and_configuration_exists(deployed: Objects) -> None:
     there = {(item["kind"], place(item), item["metadata"]["name"]) for item in deployed}
-    there |= {("Secret", namespace, chart_names.SECRETS) for namespace in generated.SECRETS_BY_NAMESPACE}
+    there |= {("Secret", namespace, chart_names.PASSWORDS_SECRET) for namespace in generated.SECRETS_BY_NAMESPACE}
     there |= {("Secret", namespace, name) for namespace, name, _ in generated.CERTIFICATES}
     for item in deployed:
         for kind, name in referred(item):
@@ -90,7 +92,7 @@ def referred(part: Any) -> Iterator[tuple[str, str]]:
 
 
 def test_zitadels_chart_stores_the_token_that_the_set_up_reads(deployed: Objects) -> None:
-    namespace, name = zitadel.ADMINISTRATOR
+    namespace, name = zitadel.ADMIN_TOKEN_SECRET
     (job,) = (item for item in deployed if (item["kind"], item["metadata"]["name"]) == ("Job", "zitadel-setup"))
     scripts = [" ".join(box.get("command", [])) for box in job["spec"]["template"]["spec"]["containers"]]
     wanted = f"--namespace={namespace} create secret generic {name} \\ --from-file=pat="

@@ -23,7 +23,7 @@ def test_only_a_named_program_changes_image_and_product_and_nothing_else_of_the_
 
 
 def test_the_network_policies_let_the_set_up_reach_vault(render: Render) -> None:
-    [pod] = release_suite.render(
+    [pod] = release_suite.render_template(
         "zitadel-setup", name="a", namespace=NAMESPACE, lifetime=1, image="", logins=[], policy=""
     )
     [rule] = (r for r in named(render(""), "NetworkPolicy", "edge")["spec"]["ingress"] if r["ports"][0]["port"] == 8200)

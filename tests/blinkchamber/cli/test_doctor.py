@@ -20,7 +20,7 @@ def test_a_missing_requirement_blocks_what_needs_it() -> None:
         Check("a quiet machine", False, "load 9", ()),
         Check("Go", True, "go1.24", (KIND,)),
     ]
-    assert doctor.possible(checks) == {LOCAL: ["redis-server"], PARTITIONS: ["root"], KIND: []}
+    assert doctor.missing_by_purpose(checks) == {LOCAL: ["redis-server"], PARTITIONS: ["root"], KIND: []}
     assert doctor.as_data(checks)["can"] == {LOCAL: False, PARTITIONS: False, KIND: True}
     page = doctor.render(checks)
     assert "cannot run here: redis-server" in page
@@ -28,7 +28,7 @@ def test_a_missing_requirement_blocks_what_needs_it() -> None:
 
 
 def test_every_check_that_fails_says_what_was_found_and_every_purpose_is_known() -> None:
-    for check in doctor.examine():
+    for check in doctor.run_checks():
         assert check.ok or check.found or check.remedy, check.name
         assert set(check.needed_for) <= set(doctor.PURPOSES), check.name
 
@@ -36,13 +36,13 @@ def test_every_check_that_fails_says_what_was_found_and_every_purpose_is_known()
 def test_a_missing_program_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "_which", lambda _program: "")
     monkeypatch.setattr(doctor, "pg_bin", lambda: "")
-    lacking = doctor.possible(doctor.examine())[LOCAL]
+    lacking = doctor.missing_by_purpose(doctor.run_checks())[LOCAL]
     assert {"redis-server", "haproxy", "pgpool", "PostgreSQL with repmgr"} <= set(lacking)
 
 
 def test_too_little_memory_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "MEMORY_GIB", {LOCAL: 10_000.0})
-    assert doctor.possible(doctor.examine())[LOCAL] != []
+    monkeypatch.setattr(doctor, "MIN_MEMORY_GIB", {LOCAL: 10_000.0})
+    assert doctor.missing_by_purpose(doctor.run_checks())[LOCAL] != []
 
 
 def test_the_command_prints_json_and_its_exit_code_is_the_answer(tmp_path: Path) -> None:
@@ -61,8 +61,8 @@ def test_the_command_prints_json_and_its_exit_code_is_the_answer(tmp_path: Path)
 
 
 def test_a_user_of_docker_needs_no_root_for_kind(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "_output", lambda *_: "go1.26")
+    monkeypatch.setattr(doctor, "_output_or_none", lambda *_: "go1.26")
     monkeypatch.setattr(doctor.os, "geteuid", lambda: 65534)
     monkeypatch.setattr(doctor.os, "access", lambda *_: False)
     monkeypatch.setattr(doctor.network, "namespaces_possible", lambda: False)
-    assert doctor.possible([*doctor._privilege_checks(), *doctor._kind_checks()])[KIND] == []
+    assert doctor.missing_by_purpose([*doctor._privilege_checks(), *doctor._kind_checks()])[KIND] == []

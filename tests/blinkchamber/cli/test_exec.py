@@ -13,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
-from blinkchamber.local.environment import environment
+from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from chaosblink.cli import main
 from chaosblink.system.locations import PLATFORM
@@ -53,7 +53,10 @@ def layout() -> Layout:
 
 def test_psql_finds_the_server_and_its_password_file(layout: Layout, tmp_path: Path) -> None:
     (server, *_), (pool, *_) = layout.instances("postgresql"), layout.instances("pgpool")
-    found = [platform_commands._client_variables(each, environment(layout, tmp_path, each)) for each in (server, pool)]
+    found = [
+        platform_commands._client_variables(each, start_script_variables(layout, tmp_path, each))
+        for each in (server, pool)
+    ]
     assert [(each["PGHOST"], each["PGUSER"]) for each in found] == [
         (server.address, "postgres"),
         (pool.address, "pgpool"),
@@ -66,7 +69,7 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
     layout: Layout, tmp_path: Path, name: str, password: str
 ) -> None:
     instance = next(each for each in layout.instances() if each.name == name)
-    variables = environment(layout, tmp_path, instance)
+    variables = start_script_variables(layout, tmp_path, instance)
     secrets = Path(variables["SECRETS"])
     secrets.mkdir(parents=True)
     (secrets / "redis-password").write_text("of-redis")

@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from blinkchamber.clients.events import read_both_sides
+from blinkchamber.clients.events import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
@@ -130,7 +130,7 @@ def test_a_missing_event_is_unknown_and_names_its_last_step(spec: Spec, database
 
 
 def both(store: EventsRoute, route: PostgresqlRoute) -> dict[tuple[str, str], EventRead]:
-    return {(read.source, read.queue): read for read in read_both_sides(store, route, 0.5)}
+    return {(read.source, read.queue): read for read in read_written_and_delivered(store, route, 0.5)}
 
 
 def test_both_sides_are_read_in_their_order(

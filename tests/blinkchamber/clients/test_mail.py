@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.clients.mail import MailPath, compose, recognise
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.clients.mail import MailPath, compose_mail, id_checked_against_digest
 from blinkchamber.clients.routes import MailRoute
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
@@ -61,7 +61,7 @@ class Conversation(socketserver.StreamRequestHandler):
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[Server]:
-    Authority("x").issue(tmp_path, ["127.0.0.1"], [HOST])
+    CertificateAuthority("x").issue(tmp_path, ["127.0.0.1"], [HOST])
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "tls.pem")
     with Server(context) as made:
@@ -97,11 +97,11 @@ def send(server: Server, tmp_path: Path) -> Callable[[], tuple[str, str]]:
 
 
 def test_a_delivered_mail_is_recognised_and_a_changed_one_is_not() -> None:
-    sent = compose("run", "id-1", "a@x", "b@x")
+    sent = compose_mail("run", "id-1", "a@x", "b@x")
     received = b"Received: from somewhere\r\n\tby here\r\n" + sent
-    assert recognise(received) == "id-1"
-    assert recognise(received.replace(b"single dot", b"double dot")) == "id-1 (changed)"
-    assert recognise(received + b"\r\n") == "id-1 (changed)"
+    assert id_checked_against_digest(received) == "id-1"
+    assert id_checked_against_digest(received.replace(b"single dot", b"double dot")) == "id-1 (changed)"
+    assert id_checked_against_digest(received + b"\r\n") == "id-1 (changed)"
 
 
 def test_a_mail_is_accepted_when_the_server_says_so(

@@ -9,8 +9,8 @@ from typing import Any
 import httpx
 import pytest
 
-from blinkchamber.clients.film import box, identity_of
-from blinkchamber.clients.videoapp import _chunks
+from blinkchamber.clients.film import box_with_id, id_in_last_box
+from blinkchamber.clients.videoapp import _chunk_ids_of_film
 from chaosblink.history import FinalRead, Operation
 from chaosblink.judgement.checkers.durability import durability
 
@@ -39,18 +39,22 @@ def flipped(chunk: bytes) -> bytes:
     return chunk[:-1] + bytes([chunk[-1] ^ 1])
 
 
-WHOLE = [b"film" + box(IDS[0]), box(IDS[1])]
+WHOLE = [b"film" + box_with_id(IDS[0]), box_with_id(IDS[1])]
 
 
 @pytest.mark.parametrize(
     ("read", "lost", "twice"),
     [
-        pytest.param(lambda: _chunks(application(WHOLE), told()), [], [], id="whole"),
-        pytest.param(lambda: _chunks(application([WHOLE[0], flipped(WHOLE[1])]), told()), IDS[1:], [], id="changed"),
-        pytest.param(lambda: _chunks(application(WHOLE), told(stored={"0": ""})), IDS[1:], [], id="missing"),
-        pytest.param(lambda: _chunks(application(WHOLE), told(finished=2)), [], IDS, id="converted twice"),
-        pytest.param(lambda: _chunks(application(WHOLE), told(finished=0)), IDS, [], id="never converted"),
-        pytest.param(lambda: _chunks(application(WHOLE, b"other"), told()), IDS, [], id="another film is played"),
+        pytest.param(lambda: _chunk_ids_of_film(application(WHOLE), told()), [], [], id="whole"),
+        pytest.param(
+            lambda: _chunk_ids_of_film(application([WHOLE[0], flipped(WHOLE[1])]), told()), IDS[1:], [], id="changed"
+        ),
+        pytest.param(lambda: _chunk_ids_of_film(application(WHOLE), told(stored={"0": ""})), IDS[1:], [], id="missing"),
+        pytest.param(lambda: _chunk_ids_of_film(application(WHOLE), told(finished=2)), [], IDS, id="converted twice"),
+        pytest.param(lambda: _chunk_ids_of_film(application(WHOLE), told(finished=0)), IDS, [], id="never converted"),
+        pytest.param(
+            lambda: _chunk_ids_of_film(application(WHOLE, b"other"), told()), IDS, [], id="another film is played"
+        ),
     ],
 )
 def test_the_checker_objects(read: Callable[[], list[str]], lost: list[str], twice: list[str]) -> None:
@@ -60,6 +64,6 @@ def test_the_checker_objects(read: Callable[[], list[str]], lost: list[str], twi
 
 
 def test_a_box_yields_its_id_only_if_no_byte_is_changed() -> None:
-    made = box("run-7")
-    assert identity_of(b"before it" + made) == "run-7"
-    assert not any(identity_of(made[:place] + b"?" + made[place + 1 :]) for place in (0, 9, 100, 2000))
+    made = box_with_id("run-7")
+    assert id_in_last_box(b"before it" + made) == "run-7"
+    assert not any(id_in_last_box(made[:place] + b"?" + made[place + 1 :]) for place in (0, 9, 100, 2000))

@@ -13,9 +13,9 @@ import httpx
 import pytest
 
 from blinkchamber.clients import zitadel_setup
-from blinkchamber.clients.credentials import IDS, PATH, SECRETS
+from blinkchamber.clients.credentials import CLIENT_ID_KEYS, CLIENT_SECRET_PATH, ROUTE_FIELD_BY_SECRET_KEY
 from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest
-from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.waiting import until
@@ -31,9 +31,9 @@ Run = Callable[..., dict[str, str]]
 
 @pytest.fixture(scope="module")
 def vault() -> Iterator[ScratchVault]:
-    with vaults() as scratch:
+    with scratch_vaults() as scratch:
         server = scratch.make("vault-0").start_without_tls("root")
-        until(lambda: server.ask("POST", PATH, {"data": {}}).is_success, 20, "kv accepts writes")
+        until(lambda: server.ask("POST", CLIENT_SECRET_PATH, {"data": {}}).is_success, 20, "kv accepts writes")
         for path, body in {
             "sys/policies/acl/clients": {"policy": (CHART / "files/vault/policy-clients.hcl").read_text()},
             "sys/auth/approle": {"type": "approle"},
@@ -60,21 +60,21 @@ def zitadel(certificate: Path) -> Administration:
 def run(vault: ScratchVault, fake: Fake, zitadel: Administration, monkeypatch: pytest.MonkeyPatch) -> Iterator[Run]:
     """Yield a function that sets ZITADEL up. Vault starts with the stand-in's values, as after an installation."""
     monkeypatch.setattr(zitadel_setup, "BCRYPT_COST", 4)
-    monkeypatch.setattr(zitadel_setup, "DOUBT_S", 0)
-    monkeypatch.setattr(zitadel_setup, "EVERY_S", 0.01)
-    vault.ask("POST", PATH, {"data": {"token": "of the stand-in", "client_id": "1"}}).raise_for_status()
+    monkeypatch.setattr(zitadel_setup, "STORED_SECRETS_GRACE_S", 0)
+    monkeypatch.setattr(zitadel_setup, "RETRY_EVERY_S", 0.01)
+    vault.ask("POST", CLIENT_SECRET_PATH, {"data": {"token": "of the stand-in", "client_id": "1"}}).raise_for_status()
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client, vault.client("") as secrets:
         yield lambda **changed: BlinkChamberSetup(replace(ORDER, **changed), client, secrets).run()
 
 
 def held(vault: ScratchVault) -> dict[str, Any]:
-    return dict(vault.ask("GET", PATH).json()["data"])
+    return dict(vault.ask("GET", CLIENT_SECRET_PATH).json()["data"])
 
 
 def test_vault_gets_everything_that_the_suite_reads(run: Run, vault: ScratchVault, fake: Fake) -> None:
     assert run() == held(vault)["data"] == WANTED
-    assert set(WANTED) == {*IDS, *SECRETS, zitadel_setup.EXPIRES}
+    assert set(WANTED) == {*CLIENT_ID_KEYS, *ROUTE_FIELD_BY_SECRET_KEY, zitadel_setup.TOKEN_EXPIRY_KEY}
     assert (fake.seen["userinfo"], fake.seen["introspect"]) == (1, 1)
 
 
@@ -90,14 +90,16 @@ def test_a_second_run_adds_only_missing_users(run: Run, vault: ScratchVault, zit
 def test_the_token_expires_and_is_replaced_in_time(run: Run, vault: ScratchVault, zitadel: Administration) -> None:
     first = run()
     [asked] = [body["expirationDate"] for path, body in zitadel.calls if path.endswith("/AddPersonalAccessToken")]
-    assert zitadel_setup.in_days(89) < asked == first["token_expires"] <= zitadel_setup.in_days(90)
-    vault.ask("POST", PATH, {"data": first | {"token_expires": zitadel_setup.in_days(29)}}).raise_for_status()
+    assert zitadel_setup.timestamp_in_days(89) < asked == first["token_expires"] <= zitadel_setup.timestamp_in_days(90)
+    vault.ask(
+        "POST", CLIENT_SECRET_PATH, {"data": first | {"token_expires": zitadel_setup.timestamp_in_days(29)}}
+    ).raise_for_status()
     zitadel.generated["token"] = "next"
     assert run()["token"] == held(vault)["data"]["token"] == "next"
 
 
 def test_an_earlier_releases_endless_token_is_removed(run: Run, zitadel: Administration) -> None:
-    dates = {"old": "9999-12-31T23:59:59Z", "new": zitadel_setup.in_days(90)}
+    dates = {"old": "9999-12-31T23:59:59Z", "new": zitadel_setup.timestamp_in_days(90)}
     zitadel.tokens = [{"id": name, "expirationDate": date} for name, date in dates.items()]
     run()
     assert [body["tokenId"] for path, body in zitadel.calls if path.endswith("/RemovePersonalAccessToken")] == ["old"]
@@ -165,6 +167,6 @@ def test_an_early_zitadel_gets_its_application_through_the_first_api(
     monkeypatch.setattr(zitadel, "handle_request", answer)
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client:
-        setup = zitadel_setup.guest_setup(client, ORDER.admin_token, 0)
-        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.in_days(7))
+        setup = zitadel_setup.setup_for_user_chart(client, ORDER.admin_token, 0)
+        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.timestamp_in_days(7))
     assert (account["client_id"], first_api, fake.seen["userinfo"]) == (CLIENT, {}, 1)

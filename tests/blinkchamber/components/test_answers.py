@@ -75,7 +75,7 @@ def test_while_one_postgresql_server_is_awaited_the_others_are_not_asked(target:
 
 def test_the_vault_bound_is_two_election_cycles_and_the_way_to_the_client(target: ProcessTarget) -> None:
     bound = vault.Vault(target).bound()
-    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + vault.TAKEOVER_MS + edge.follow_ms(target)
+    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + vault.TAKEOVER_MS + edge.ms_until_routed_to(target)
     assert bound.ms <= 8000
 
 
@@ -93,8 +93,8 @@ def test_a_vault_that_did_not_log_its_raft_has_no_bound(target: ProcessTarget) -
 
 
 def test_the_edges_checks_are_read_from_its_configuration(target: ProcessTarget) -> None:
-    assert 0 < edge.follow_ms(target) < edge.NEVER_MS
-    assert 0 < edge.leave_ms(target) < edge.NEVER_MS
+    assert 0 < edge.ms_until_routed_to(target) < edge.NEVER_MS
+    assert 0 < edge.ms_until_routed_away(target) < edge.NEVER_MS
 
 
 def test_an_edge_without_checks_never_follows(target: ProcessTarget) -> None:
@@ -105,7 +105,7 @@ def test_an_edge_without_checks_never_follows(target: ProcessTarget) -> None:
 def test_an_edge_configuration_without_intervals_is_an_error(target: ProcessTarget) -> None:
     (target.state / "files" / "edge" / "haproxy.cfg").write_text("defaults\n  default-server inter 500ms\n")
     with pytest.raises(PlatformError, match="does not set"):
-        edge.follow_ms(target)
+        edge.ms_until_routed_to(target)
 
 
 @pytest.mark.parametrize("name", ["pgpool", "sentinel", "edge"])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import components
 from chaosblink.history import STORE_BEHIND_COMPONENT
 
@@ -19,7 +19,7 @@ def test_facts_are_read_where_no_client_library_is_installed() -> None:
 
 
 def test_no_two_groups_of_instances_share_a_name_or_an_address() -> None:
-    groups = [group for kind in ALL.values() for group in kind.groups]
+    groups = [group for kind in COMPONENT_CLASSES.values() for group in kind.groups]
     assert len({group.stem for group in groups}) == len(groups)
     chosen = [group.first for group in groups if group.first]
     assert len(set(chosen)) == len(chosen)

@@ -34,14 +34,14 @@ def target(api: fake_api.FakeApi) -> ReleaseTarget:
 
 def test_the_suites_stranger_pod_is_not_part_of_the_platform(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     path = "/api/v1/namespaces/identity/pods"
-    api.objects[path]["items"].append(fake_api.pod(chart_names.STRANGER, "none", "10.1.0.77"))
-    found = {pod["metadata"]["name"] for pod in cluster.pods(target)}
+    api.objects[path]["items"].append(fake_api.pod(chart_names.UNPRIVILEGED_TEST_POD, "none", "10.1.0.77"))
+    found = {pod["metadata"]["name"] for pod in cluster.platform_pods(target)}
     assert "zitadel-abc-1" in found
-    assert chart_names.STRANGER not in found
+    assert chart_names.UNPRIVILEGED_TEST_POD not in found
 
 
 def test_a_finished_pod_of_a_job_does_not_count_as_serving(target: ReleaseTarget) -> None:
-    found = {pod["metadata"]["name"] for pod in cluster.serving(target)}
+    found = {pod["metadata"]["name"] for pod in cluster.running_server_pods(target)}
     assert "vault-setup-x1" not in found
     assert "vault-0" in found
 
@@ -49,7 +49,7 @@ def test_a_finished_pod_of_a_job_does_not_count_as_serving(target: ReleaseTarget
 def test_a_refused_list_is_not_treated_as_empty(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     api.refused.add("/api/v1/namespaces/ingress/pods")
     with pytest.raises(PlatformError, match="no permission to list pods in namespace ingress"):
-        cluster.listed(target, "api/v1:pods")
+        cluster.list_objects(target, "api/v1:pods")
 
 
 def test_another_platform_is_in_no_cluster() -> None:
@@ -64,13 +64,13 @@ def test_another_platform_is_in_no_cluster() -> None:
 def test_secrets_of_every_namespace_are_searched_for(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     for number, namespace in enumerate((*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE)):
         text = base64.b64encode(f"a-secret-of-{namespace}".encode()).decode()
-        api.objects[f"/api/v1/namespaces/{namespace}/secrets/{chart_names.SECRETS}"] = {
+        api.objects[f"/api/v1/namespaces/{namespace}/secrets/{chart_names.PASSWORDS_SECRET}"] = {
             "data": {f"secret-{number}": text}
         }
     api.objects["/api/v1/namespaces/blinkchamber/secrets/vault-init"] = {"data": {}}
     secrets = exposure.secret_forms(target)
     assert len(set(secrets.values())) == 6
-    assert exposure.named_in(b"it is a-secret-of-identity", secrets) == ["secret-2"]
+    assert exposure.secrets_named_in(b"it is a-secret-of-identity", secrets) == ["secret-2"]
 
 
 def test_a_namespace_whose_secrets_cannot_be_read_does_not_pass(api: fake_api.FakeApi, target: ReleaseTarget) -> None:

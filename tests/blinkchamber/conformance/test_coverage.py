@@ -29,30 +29,32 @@ def checkout(tmp_path: Path) -> Path:
 
 
 def test_adding_or_removing_a_test_changes_the_page(checkout: Path) -> None:
-    before = coverage.text(checkout)
+    before = coverage.coverage_page(checkout)
     with (checkout / "suites" / "vault" / "test_conformance.py").open("a") as file:
         file.write("\n\ndef test_one_more() -> None:\n    assert True\n")
-    assert coverage.text(checkout) != before
+    assert coverage.coverage_page(checkout) != before
 
 
 def test_adding_an_experiment_changes_the_page(checkout: Path) -> None:
-    before = coverage.text(checkout)
+    before = coverage.coverage_page(checkout)
     (checkout / "experiments" / "vault-flood.yaml").write_text("title: x\ntags: [vault]\n")
-    assert "vault-flood" in coverage.text(checkout)
+    assert "vault-flood" in coverage.coverage_page(checkout)
     assert "vault-flood" not in before
 
 
 def test_an_unlisted_suite_is_not_left_out(checkout: Path) -> None:
     (checkout / "suites" / "surprise").mkdir()
     (checkout / "suites" / "surprise" / "test_conformance.py").write_text("def test_x() -> None: ...\n")
-    (line,) = [line for line in coverage.text(checkout).splitlines() if line.startswith("Suites beyond the document")]
+    (line,) = [
+        line for line in coverage.coverage_page(checkout).splitlines() if line.startswith("Suites beyond the document")
+    ]
     assert "surprise" in line
 
 
 def test_a_test_for_one_target_counts_there_alone(checkout: Path) -> None:
-    counted = dict(coverage.tests(checkout, "findings"))
+    counted = dict(coverage.conformance_tests(checkout, "findings"))
     assert counted["test_kubernetes.py::test_11_a_disruption_budget_protects"] == ("kubernetes",)
-    whole = {targets for _, targets in coverage.tests(checkout, "kubernetes")}
+    whole = {targets for _, targets in coverage.conformance_tests(checkout, "kubernetes")}
     assert whole == {("kubernetes",)}, "a mark of the whole file counts for each of its tests"
     assert counted["test_databases.py::test_10_one_address_follows_the_master"] == ("local", "kubernetes")
 
@@ -61,5 +63,5 @@ def test_every_finding_has_a_complete_row_and_tests() -> None:
     page = (coverage.ROOT / "docs" / "findings.md").read_text()
     rows = re.findall(r"^\| (\d+) \| [^|]+ \| [^|]+ \| [^|]+ \|$", page, re.MULTILINE)
     assert rows == [str(number) for number in range(1, FINDINGS + 1)]
-    names = " ".join(name for name, _ in coverage.tests(coverage.ROOT, "findings"))
+    names = " ".join(name for name, _ in coverage.conformance_tests(coverage.ROOT, "findings"))
     assert set(re.findall(r"::test_(\d+)_", names)) == set(rows)

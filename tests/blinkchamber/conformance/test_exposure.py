@@ -39,14 +39,14 @@ def test_every_secret_is_searched_for(target: Target) -> None:
 @pytest.mark.parametrize("user", ["", "a", "ab", "abc", "chaos"])
 def test_base64_is_found_at_any_offset(target: Target, user: str) -> None:
     header = b"Authorization: Basic " + base64.b64encode(f"{user}:{SECRET}@example".encode())
-    assert exposure.named_in(header, exposure.secret_forms(target)) == ["redis-password"]
+    assert exposure.secrets_named_in(header, exposure.secret_forms(target)) == ["redis-password"]
 
 
 def test_url_and_hexadecimal_are_found(target: Target) -> None:
     secrets = exposure.secret_forms(target)
-    assert exposure.named_in(urllib.parse.quote(SECRET, safe="").encode(), secrets) == ["redis-password"]
-    assert exposure.named_in(b"key=" + bytes(range(32)).hex().encode(), secrets) == ["seal-key"]
+    assert exposure.secrets_named_in(urllib.parse.quote(SECRET, safe="").encode(), secrets) == ["redis-password"]
+    assert exposure.secrets_named_in(b"key=" + bytes(range(32)).hex().encode(), secrets) == ["seal-key"]
 
 
 def test_unrelated_text_contains_no_secret(target: Target) -> None:
-    assert exposure.named_in(base64.b64encode(os.urandom(4096)), exposure.secret_forms(target)) == []
+    assert exposure.secrets_named_in(base64.b64encode(os.urandom(4096)), exposure.secret_forms(target)) == []

@@ -29,7 +29,7 @@ class Secrets:
 @pytest.mark.parametrize("unseals_itself", [True, False])
 def test_it_stands_alone(unseals_itself: bool) -> None:
     settings = yaml_files.read_yaml(CHART / "values.yaml")
-    made = fresh_vault._objects(cast(Api, Secrets()), "fresh", settings, unseals_itself)
+    made = fresh_vault._objects_to_create(cast(Api, Secrets()), "fresh", settings, unseals_itself)
     assert made[0]["kind"] == "Namespace"
     assert {each["metadata"].get("namespace", "fresh") for each in made} == {"fresh"}
     (held,) = [each["data"] for each in made if each["metadata"]["name"] == "blinkchamber-secrets"]

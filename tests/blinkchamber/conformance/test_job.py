@@ -77,11 +77,11 @@ import sys
 from pathlib import Path
 from types import SimpleNamespace
 from blinkchamber.conformance import after_faults, job
-from blinkchamber.runs.suites import try_files
+from blinkchamber.runs.suites import run_pytest
 
 files = [Path(sys.argv[1])]
-try_files(files, ["-n0"])  # as the failover tests do, in the same process
-job.suites, job.WORKERS, after_faults.survey = lambda: files, 1, lambda *_: ([], {})
+run_pytest(files, ["-n0"])  # as the failover tests do, in the same process
+job.conformance_files, job.DEFAULT_WORKERS, after_faults.survey = lambda: files, 1, lambda *_: ([], {})
 target = SimpleNamespace(name="x", kind="local", state=Path(), secret_file=lambda name: Path("secrets", name))
 after_faults._run_suites(False, print, target, Path())
 """
@@ -94,7 +94,7 @@ def test_the_suites_add_their_verdicts_to_a_chaos_run(tmp_path: Path) -> None:
         file = Path(folder) / "test_conformance.py"
         file.write_text(TRIED.format(held=False))
         subprocess.run([sys.executable, "-c", AFTER_FAULTS, file], cwd=tmp_path, check=True)
-    found = {each.sentence: each.verdict for each in suite_results.stored(tmp_path / CONFORMANCE)}
+    found = {each.sentence: each.verdict for each in suite_results.read_verdicts(tmp_path / CONFORMANCE)}
     assert (found["Every node votes"], found["Redis is led"]) == ("pass", "fail")
 
 

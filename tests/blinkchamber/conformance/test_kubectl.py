@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.conformance.cluster import Kubectl, executing, with_secret
+from blinkchamber.conformance.cluster import Kubectl, exec_arguments, with_variable_from_stdin
 from chaosblink.platforms import PlatformError
 
 PROGRAM = """#!/bin/sh
@@ -40,7 +40,7 @@ def kubectl(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Kubectl:
 def test_every_command_goes_to_the_cluster_that_was_named(kubectl: Kubectl, tmp_path: Path) -> None:
     assert kubectl("get", "pods") == "get pods\n"
     assert (tmp_path / "seen").read_text() == "--context=somewhere get pods\n"
-    ((command, seconds),) = kubectl.done
+    ((command, seconds),) = kubectl.history
     assert command == "kubectl get pods"
     assert seconds > 0
 
@@ -48,7 +48,7 @@ def test_every_command_goes_to_the_cluster_that_was_named(kubectl: Kubectl, tmp_
 def test_a_command_that_fails_says_why(kubectl: Kubectl) -> None:
     with pytest.raises(PlatformError, match="kubectl fail ended with 3: it may not"):
         kubectl("fail")
-    assert kubectl.tried("fail").code == 3
+    assert kubectl.run_unchecked("fail").code == 3
 
 
 def test_a_command_that_hangs_is_ended(kubectl: Kubectl) -> None:
@@ -57,34 +57,34 @@ def test_a_command_that_hangs_is_ended(kubectl: Kubectl) -> None:
 
 
 def test_a_secret_reaches_the_environment_and_no_argument(kubectl: Kubectl, tmp_path: Path) -> None:
-    command = with_secret("TOKEN", "sh", "-c", 'printf "%s|" "$TOKEN"; cat')
-    assert kubectl.inside(("here", "pod-0"), *command, stdin="s3cr3t\nand the rest") == "s3cr3t|and the rest"
-    assert "s3cr3t" not in (tmp_path / "seen").read_text() + str(kubectl.done)
+    command = with_variable_from_stdin("TOKEN", "sh", "-c", 'printf "%s|" "$TOKEN"; cat')
+    assert kubectl.run_in_pod(("here", "pod-0"), *command, stdin="s3cr3t\nand the rest") == "s3cr3t|and the rest"
+    assert "s3cr3t" not in (tmp_path / "seen").read_text() + str(kubectl.history)
 
 
 def test_standard_input_is_opened_only_if_there_is_input() -> None:
-    assert executing(("here", "pod-0"), ("ls",)) == ("exec", "-n", "here", "pod-0", "--", "ls")
-    assert executing(("here", "pod-0"), ("cat",), stdin=True)[1] == "-i"
+    assert exec_arguments(("here", "pod-0"), ("ls",)) == ("exec", "-n", "here", "pod-0", "--", "ls")
+    assert exec_arguments(("here", "pod-0"), ("cat",), stdin=True)[1] == "-i"
 
 
 ASKS = 'stty -echo; printf "Key (will be hidden): "; read -r key; stty echo; test "$key" = "$0"'
 
 
 def test_terminal_input_is_accepted_and_not_shown(kubectl: Kubectl) -> None:
-    kubectl.typed("exec", "-it", "--", "sh", "-c", ASKS, "a-share", prompt="hidden", answer="a-share")
+    kubectl.run_with_prompt("exec", "-it", "--", "sh", "-c", ASKS, "a-share", prompt="hidden", answer="a-share")
 
 
 def test_a_wrong_answer_fails(kubectl: Kubectl) -> None:
     with pytest.raises(PlatformError, match="ended with 1"):
-        kubectl.typed("exec", "-it", "--", "sh", "-c", ASKS, "a-share", prompt="hidden", answer="another")
+        kubectl.run_with_prompt("exec", "-it", "--", "sh", "-c", ASKS, "a-share", prompt="hidden", answer="another")
 
 
 def test_a_program_that_echoes_its_input_is_detected(kubectl: Kubectl) -> None:
     echoing = 'printf "Key: "; read -r key; echo "$key"'
     with pytest.raises(PlatformError, match="showed what was typed"):
-        kubectl.typed("exec", "-it", "--", "sh", "-c", echoing, prompt="Key", answer="a-share")
+        kubectl.run_with_prompt("exec", "-it", "--", "sh", "-c", echoing, prompt="Key", answer="a-share")
 
 
 def test_a_program_that_never_prompts_fails(kubectl: Kubectl) -> None:
     with pytest.raises(PlatformError, match="did not ask"):
-        kubectl.typed("exec", "-it", "--", "true", prompt="hidden", answer="a-share")
+        kubectl.run_with_prompt("exec", "-it", "--", "true", prompt="hidden", answer="a-share")

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
-from blinkchamber.conformance.exposure import inspect
+from blinkchamber.conformance.exposure import inspect_instance
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until
 
@@ -51,19 +51,19 @@ def carrier() -> Iterator[subprocess.Popen[bytes]]:
 
 def test_environment_and_files_are_seen(tmp_path: Path, carrier: subprocess.Popen[bytes]) -> None:
     (tmp_path / "seal-key").write_text("x")
-    seen = inspect(here(tmp_path, carrier.pid), SERVER)
+    seen = inspect_instance(here(tmp_path, carrier.pid), SERVER)
     assert list(seen.environments) == [f"{carrier.pid} sleep"]
     assert b"REDISCLI_AUTH=s3cr3t" in seen.environments[f"{carrier.pid} sleep"]
-    assert seen.handed == {"seal-key"}
+    assert seen.secret_files == {"seal-key"}
 
 
 def test_an_instance_without_a_process_does_not_pass(tmp_path: Path) -> None:
     with pytest.raises(RuntimeError, match="no process"):
-        inspect(here(tmp_path), SERVER)
+        inspect_instance(here(tmp_path), SERVER)
 
 
 def test_an_instance_without_a_mount_has_no_secrets(tmp_path: Path) -> None:
-    assert inspect(here(tmp_path / "none", os.getpid()), SERVER).handed == frozenset()
+    assert inspect_instance(here(tmp_path / "none", os.getpid()), SERVER).secret_files == frozenset()
 
 
 @pytest.fixture
@@ -79,7 +79,7 @@ def pod(monkeypatch: pytest.MonkeyPatch) -> Any:
 
 def test_the_environment_of_every_process_of_a_pod_is_looked_at(pod: Any) -> None:
     told = "seal-key\n\2token\n\2\1/proc/1\0A=1\0MANY=lines\nof it\0\1/proc/7\0B=2\0\1/proc/9\0"
-    assert inspect(pod(told), SERVER) == (
+    assert inspect_instance(pod(told), SERVER) == (
         {"/proc/1": b"A=1\0MANY=lines\nof it\0", "/proc/7": b"B=2\0"},
         {"seal-key"},
         True,
@@ -89,4 +89,4 @@ def test_the_environment_of_every_process_of_a_pod_is_looked_at(pod: Any) -> Non
 def test_without_the_servers_own_process_nothing_was_seen(pod: Any) -> None:
     """The only remaining process may be the inspecting shell."""
     with pytest.raises(RuntimeError, match="no process"):
-        inspect(pod("\2\2\1/proc/1\0\1/proc/7\0B=2\0"), SERVER)
+        inspect_instance(pod("\2\2\1/proc/1\0\1/proc/7\0B=2\0"), SERVER)

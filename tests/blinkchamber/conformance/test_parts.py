@@ -13,10 +13,10 @@ from typing import cast
 import filelock
 import pytest
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.conformance import job, tls_versions
-from blinkchamber.conformance.metrics_page import fires, names, samples
-from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
+from blinkchamber.conformance.metrics_page import samples, series_names, zero_samples
+from blinkchamber.conformance.verdict_list import VerdictCollector, pytest_command_for
 from blinkchamber.conformance.wire import wire
 from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import PlatformError, Target
@@ -32,7 +32,7 @@ def target(tmp_path: Path) -> Target:
 
 def test_two_conformance_runs_share_a_platform_and_chaos_waits_for_both(target: Target) -> None:
     chaos = filelock.FileLock(target.state / "lock")
-    with job.shared(target), job.shared(target), pytest.raises(filelock.Timeout):
+    with job.hold_shared(target), job.hold_shared(target), pytest.raises(filelock.Timeout):
         chaos.acquire(timeout=0)
     with chaos.acquire(timeout=0):
         pass
@@ -42,19 +42,19 @@ def test_a_chaos_run_keeps_conformance_out(target: Target) -> None:
     with (
         filelock.FileLock(target.state / "lock").acquire(timeout=0),
         pytest.raises(PlatformError, match="alone"),
-        job.shared(target),
+        job.hold_shared(target),
     ):
         pass
 
 
 def test_a_disturbing_test_has_the_platform_alone(target: Target, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(job, "TURN_S", 0.2)
-    with job.turn(target, alone=False):
-        with job.turn(target, alone=False):
+    monkeypatch.setattr(job, "TURN_WITHIN_S", 0.2)
+    with job.hold_for_one_test(target, alone=False):
+        with job.hold_for_one_test(target, alone=False):
             pass
-        with pytest.raises(Timeout), job.turn(target, alone=True):
+        with pytest.raises(Timeout), job.hold_for_one_test(target, alone=True):
             pass
-    with job.turn(target, alone=True), pytest.raises(Timeout), job.turn(target, alone=False):
+    with job.hold_for_one_test(target, alone=True), pytest.raises(Timeout), job.hold_for_one_test(target, alone=False):
         pass
 
 
@@ -64,13 +64,13 @@ def test_the_client_supports_the_tls_versions_it_reports_as_refused(version: ssl
 
 
 def test_a_refusal_of_old_tls_is_detected(tmp_path: Path) -> None:
-    Authority("test").issue(tmp_path, ["127.0.0.1"], ["localhost"])
+    CertificateAuthority("test").issue(tmp_path, ["127.0.0.1"], ["localhost"])
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "tls.pem")
     with socket.create_server(("127.0.0.1", 0)) as listener:
         for version, agreed in ((ssl.TLSVersion.TLSv1_1, ""), (ssl.TLSVersion.TLSv1_2, "TLSv1.2")):
             threading.Thread(target=tls_versions._serve_one, args=(listener, context), daemon=True).start()
-            assert tls_versions.version("127.0.0.1", listener.getsockname()[1], version) == agreed
+            assert tls_versions.negotiated_version("127.0.0.1", listener.getsockname()[1], version) == agreed
 
 
 def test_the_wire_records_both_directions() -> None:
@@ -95,11 +95,11 @@ redis_up 1
 
 
 def test_an_expression_selects_what_is_zero_and_nothing_where_there_is_no_sample() -> None:
-    assert [one.labels for one in fires(PAGE, "vault_core_unsealed")] == [{"cluster": ""}]
-    assert fires(PAGE, "redis_up") == []
-    assert fires(PAGE, "pg_up") == []
+    assert [one.labels for one in zero_samples(PAGE, "vault_core_unsealed")] == [{"cluster": ""}]
+    assert zero_samples(PAGE, "redis_up") == []
+    assert zero_samples(PAGE, "pg_up") == []
     assert max(one.value for one in samples(PAGE, "vault_core_unsealed")) == 1
-    assert names(PAGE) == {"vault_core_unsealed", "redis_up"}
+    assert series_names(PAGE) == {"vault_core_unsealed", "redis_up"}
 
 
 def run_with(folder: Path, text: str) -> Path:
@@ -111,9 +111,9 @@ def run_with(folder: Path, text: str) -> Path:
 
 
 def test_conformance_verdicts_are_listed_with_the_others(tmp_path: Path) -> None:
-    listed = VerdictList()
+    listed = VerdictCollector()
     listed.pytest_xdist_node_collection_finished(["suites/vault/test_conformance.py::test_every_node_votes"])
-    run = run_with(tmp_path, json.dumps([one.to_json() for one in listed.verdicts({}, by_pytest)]))
+    run = run_with(tmp_path, json.dumps([one.to_json() for one in listed.verdicts({}, pytest_command_for)]))
     (verdict,) = judge(run)
     assert (verdict.experiment, verdict.verdict) == ("conformance", "unknown")
     assert "did not report" in verdict.why

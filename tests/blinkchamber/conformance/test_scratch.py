@@ -8,7 +8,7 @@ from pathlib import Path
 
 import psutil
 
-from blinkchamber.conformance.scratch import Process
+from blinkchamber.conformance.scratch import ScratchProcess
 from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
 
@@ -31,7 +31,7 @@ def has_ended(pid: int) -> bool:
 
 
 def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
-    started = Process(["sh", "-c", SCRIPT], tmp_path / "log", minimal())
+    started = ScratchProcess(["sh", "-c", SCRIPT], tmp_path / "log", minimal())
     server = server_of(tmp_path / "log")
     started.stop()
     until(lambda: has_ended(server), 5, "the server is gone")
@@ -40,7 +40,7 @@ def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
 
 def test_it_ends_with_the_process_that_made_it(tmp_path: Path) -> None:
     maker = (
-        "import pathlib, sys, time; from blinkchamber.conformance.scratch import Process;"
+        "import pathlib, sys, time; from blinkchamber.conformance.scratch import ScratchProcess as Process;"
         "from chaosblink.system.environment import minimal;"
         "Process(['sh', '-c', sys.argv[1]], pathlib.Path(sys.argv[2]), minimal()); time.sleep(300)"
     )

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.job import suites
+from blinkchamber.conformance.job import conformance_files
 from chaosblink.system.locations import ROOT
 
 LONGEST = 120
@@ -31,7 +31,7 @@ sys.exit(pytest.main(["--collect-only", "-p", "no:cacheprovider", "--soak=1", *s
 @pytest.fixture(scope="module")
 def properties() -> dict[str, dict[str, Any]]:
     """The user properties of each case, by its pytest id."""
-    files = [*suites(), *ROOT.glob("suites/procedures/test_*.py"), *ROOT.glob("suites/*/test_soak.py")]
+    files = [*conformance_files(), *ROOT.glob("suites/procedures/test_*.py"), *ROOT.glob("suites/*/test_soak.py")]
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     command = [sys.executable, "-c", COLLECT, *map(str, files)]
     done = subprocess.run(command, capture_output=True, text=True, check=True, cwd=ROOT, env=variables, timeout=300)

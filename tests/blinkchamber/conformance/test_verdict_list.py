@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.verdict_list import by_pytest
+from blinkchamber.conformance.verdict_list import pytest_command_for
 
 SUITE = """
 import os
@@ -50,10 +50,10 @@ def test_dies(): os._exit(9)
 PROGRAM = """
 import json, sys
 import pytest
-from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
-listed = VerdictList()
+from blinkchamber.conformance.verdict_list import VerdictCollector, pytest_command_for
+listed = VerdictCollector()
 pytest.main([*sys.argv[1:], "-q", "-p", "no:cacheprovider", "--import-mode=importlib"], plugins=[listed])
-found = listed.verdicts({b"hunter2hunter2hunter2": "redis-password"}, by_pytest)
+found = listed.verdicts({b"hunter2hunter2hunter2": "redis-password"}, pytest_command_for)
 print("\\n" + json.dumps([one.to_json() for one in found]))
 """
 
@@ -122,7 +122,10 @@ def test_workers_give_the_same_verdicts_and_a_dead_worker_does_not_pass(
 
 
 def test_a_shell_passes_the_repeated_tests_name_on_unchanged() -> None:
-    assert by_pytest("a.py::test_it[vault-${POD_NAME} first]") == "pytest 'a.py::test_it[vault-${POD_NAME} first]'"
+    assert (
+        pytest_command_for("a.py::test_it[vault-${POD_NAME} first]")
+        == "pytest 'a.py::test_it[vault-${POD_NAME} first]'"
+    )
 
 
 def test_a_test_without_a_sentence_is_shown_by_its_name(found: dict[str, dict[str, Any]]) -> None:

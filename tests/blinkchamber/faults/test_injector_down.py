@@ -53,7 +53,7 @@ def test_a_pod_created_without_the_injector_is_reported(
 def test_if_the_injector_stays_the_fault_fails_and_deletes_no_pod(
     identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
+    monkeypatch.setattr("blinkchamber.faults.scale.SCALED_WITHIN_S", 2.0)
     injector.obeys, old = False, identity.uids()
     with pytest.raises(FaultError, match="vault-agent-injector has no pod and no endpoint left: not within"):
         inject(target, "injector-down", "identity/any", seed=1)

@@ -23,7 +23,7 @@ from tests.support.kubernetes.fake_deployment import FakeDeployment
 @pytest.fixture
 def account(identity: FakeDeployment, monkeypatch: pytest.MonkeyPatch) -> FakeAccount:
     made = FakeAccount(identity.api, identity)
-    monkeypatch.setattr(token_revoke, "admits", made.admits)
+    monkeypatch.setattr(token_revoke, "vault_accepts", made.admits)
     return made
 
 
@@ -56,7 +56,7 @@ def test_no_token_reaches_the_journal(account: FakeAccount, target: ReleaseTarge
 def test_the_fault_fails_if_vault_still_accepts_the_tokens(
     identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("blinkchamber.faults.token_revoke.REFUSED_S", 0.7)
+    monkeypatch.setattr("blinkchamber.faults.token_revoke.REFUSED_WITHIN_S", 0.7)
     account.forgetful, old = True, identity.uids()
     with pytest.raises(FaultError, match=r"Vault refuses every revoked token: not within.*undone, nothing is left"):
         inject(target, "token-revoke", "identity/*")
@@ -66,7 +66,7 @@ def test_the_fault_fails_if_vault_still_accepts_the_tokens(
 def test_a_vault_that_accepts_no_token_leaves_nothing_to_revoke(
     identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(token_revoke, "admits", lambda *_: False)
+    monkeypatch.setattr(token_revoke, "vault_accepts", lambda *_: False)
     with pytest.raises(FaultError, match="there is nothing to revoke"):
         inject(target, "token-revoke", "identity/*")
     assert (account.lives, account.there, identity.restarts) == (1, True, 0)
@@ -124,8 +124,8 @@ def test_only_a_403_is_a_refusal(
     monkeypatch.setattr("blinkchamber.components.vault.Vault.client", lambda _: hvac.Client(cluster.api.address))
     if admitted is None:
         with pytest.raises(PlatformError, match="neither accepted nor refused") as raised:
-            token_revoke.admits(target, "the-token")
+            token_revoke.vault_accepts(target, "the-token")
         assert "the-token" not in str(raised.value)
     else:
-        assert token_revoke.admits(target, "the-token") is admitted
+        assert token_revoke.vault_accepts(target, "the-token") is admitted
     assert shown == [{"role": "app-role", "jwt": "the-token"}]

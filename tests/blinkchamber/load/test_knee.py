@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.load.steps import Knee, Step, knee, summarised, users_of_steps
+from blinkchamber.load.steps import Knee, Step, knee_of, summarise_step, users_of_steps
 from chaosblink.history import read_requests
 from chaosblink.runs.load_step import Measurement
 
@@ -25,7 +25,7 @@ def search(most: int = 64, **options: float) -> tuple[Knee | None, list[Step]]:
     steps: list[Step] = []
     for users in users_of_steps(1, most):
         steps.append(machine(users, **options))
-        found = knee(steps)
+        found = knee_of(steps)
         if found:
             return found, steps
     return None, steps
@@ -48,20 +48,20 @@ def test_no_knee_is_claimed_while_there_is_room() -> None:
 
 
 def test_one_step_alone_shows_no_knee() -> None:
-    assert knee([machine(1)]) is None
+    assert knee_of([machine(1)]) is None
 
 
 def test_a_doubled_median_ends_the_search_although_throughput_grows() -> None:
     slow = [
         replace(machine(users), requests_per_s=users**0.5 * 100, median_ms=users**0.5 * 10) for users in (1, 2, 3, 4)
     ]
-    found = knee(slow)
+    found = knee_of(slow)
     assert found is not None
     assert (found.users, "median doubled" in found.why) == (3, True)
 
 
 def test_failures_that_come_with_more_users_end_the_search() -> None:
-    found = knee([machine(1), replace(machine(2), failed=3)])
+    found = knee_of([machine(1), replace(machine(2), failed=3)])
     assert found is not None
     assert (found.users, found.why) == (1, "3 requests failed with 2 users")
 
@@ -74,7 +74,7 @@ def line(at_ms: float, step: str = "introspect", took_ms: float = 5, ok: bool = 
 def test_a_step_leaves_preparations_out() -> None:
     inside = [line(1000 + 10 * n, took_ms=1 + n % 10) for n in range(100)]
     logins = [line(1500, "token"), line(1600, "token"), line(1700, "token", ok=False)]
-    step = summarised(3, Measurement([*inside, *logins, line(1500, "machine-setup")], 2, 0.5, 1.8))
+    step = summarise_step(3, Measurement([*inside, *logins, line(1500, "machine-setup")], 2, 0.5, 1.8))
     assert (step.users, step.seconds, step.requests_per_s, step.logins_per_s) == (3, 2, 51, 1)
     assert (step.failed, step.operations["token"].failed) == (1, 1)
     assert set(step.operations) == {"introspect", "token"}
@@ -85,7 +85,7 @@ def test_a_step_leaves_preparations_out() -> None:
 
 def test_an_almost_empty_step_is_not_a_measurement() -> None:
     with pytest.raises(ValueError, match="only 5 requests"):
-        summarised(1, Measurement([line(1000 + n) for n in range(5)], 1, 0.1, 0.1))
+        summarise_step(1, Measurement([line(1000 + n) for n in range(5)], 1, 0.1, 0.1))
 
 
 def test_a_line_cut_off_by_the_end_is_left_out(tmp_path: Path) -> None:

@@ -21,18 +21,18 @@ from chaosblink.platforms import PlatformError
     ],
 )
 def test_only_a_load_beyond_one_process_gets_pods(command, workers, pods):
-    assert run_workers.needed(command.split(), {"rates": {"workers": workers}}) == pods
+    assert run_workers.worker_count(command.split(), {"rates": {"workers": workers}}) == pods
 
 
 def test_workers_are_removed_and_a_run_without_them_is_stopped(monkeypatch):
     run, worker = Mock(), Mock()
     monkeypatch.setattr(run_workers, "ReleaseJob", Mock(return_value=worker))
-    with run_workers.beside(None, run, 2, ""):
+    with run_workers.worker_pods_beside(None, run, 2, ""):
         assert not worker.remove.called
     assert (worker.remove.call_count, run.stop.call_count) == (2, 0)
 
     worker.address.side_effect = PlatformError("no room")
-    with pytest.raises(PlatformError), run_workers.beside(None, run, 2, ""):
+    with pytest.raises(PlatformError), run_workers.worker_pods_beside(None, run, 2, ""):
         pytest.fail("the run went on")
     assert (worker.remove.call_count, run.stop.call_count) == (3, 1)
 
@@ -40,5 +40,5 @@ def test_workers_are_removed_and_a_run_without_them_is_stopped(monkeypatch):
 @pytest.mark.parametrize("pods", [[], [{"status": {"phase": "Failed"}}]])
 def test_a_worker_ends_with_its_run(pods):
     api = Mock(**{"pods.side_effect": [[{"status": {"phase": "Pending"}}], pods]})
-    run_workers.serve(api, None, "chaosblink-run")
+    run_workers.serve_as_worker(api, None, "chaosblink-run")
     assert api.pods.call_count == 2

@@ -10,7 +10,7 @@ from typing import Any, cast
 import pytest
 
 from blinkchamber.load import workers
-from blinkchamber.load.workers import Load, drive
+from blinkchamber.load.workers import Load, measure_each_worker_count
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
 
@@ -72,7 +72,7 @@ def pods(monkeypatch: pytest.MonkeyPatch) -> Pods:
 def test_the_same_load_with_each_number_of_workers(pods: Pods, tmp_path: Path) -> None:
     pods.statistics = [entry("token", 66, failures=6), entry("userinfo", 180), entry("machine-setup", 9)]
     said: list[str] = []
-    file = drive(API, "", [1, 2], Load(users=4, seconds=30), tmp_path / "run", said.append)
+    file = measure_each_worker_count(API, "", [1, 2], Load(users=4, seconds=30), tmp_path / "run", said.append)
     assert said == [
         "1 worker: 2.0 logins/s, 8.0 requests/s, 6 failed",
         "2 workers: 2.0 logins/s, 8.0 requests/s, 6 failed",
@@ -89,7 +89,7 @@ def test_the_same_load_with_each_number_of_workers(pods: Pods, tmp_path: Path) -
 def test_a_load_without_a_login_says_nothing_and_leaves_no_pod(pods: Pods, tmp_path: Path) -> None:
     pods.statistics = [entry("token", 5, failures=5), entry("userinfo", 5)]
     with pytest.raises(PlatformError, match="no login succeeded"):
-        drive(API, "", [1, 2], Load(), tmp_path / "run", lambda _line: None)
+        measure_each_worker_count(API, "", [1, 2], Load(), tmp_path / "run", lambda _line: None)
     assert pods.there == []
     assert len(pods.made) == 2, "the next number was not begun"
 
@@ -97,5 +97,5 @@ def test_a_load_without_a_login_says_nothing_and_leaves_no_pod(pods: Pods, tmp_p
 def test_a_dead_master_is_reported_with_its_last_output(pods: Pods, tmp_path: Path, monkeypatch: Any) -> None:
     monkeypatch.setattr(Pods.Job, "run", lambda _self, say: say("Gave up waiting for workers to connect"))
     with pytest.raises(PlatformError, match="Gave up waiting"):
-        drive(API, "", [1], Load(), tmp_path / "run", lambda _line: None)
+        measure_each_worker_count(API, "", [1], Load(), tmp_path / "run", lambda _line: None)
     assert pods.there == []

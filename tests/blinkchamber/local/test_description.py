@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from blinkchamber.chart.as_platform_file import platform_file_of
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
 from chaosblink.components.tls import TRUSTED_CA
@@ -45,5 +45,5 @@ def test_a_run_records_the_version_of_every_component_and_the_stand_ins(monkeypa
     target.layout = Layout("own", load_values(), "127.18.9", False)
     target.settings = target.layout.values
     facts = target.facts()
-    assert facts["versions"] == {name: f"{name} 1" for name in ALL}
+    assert facts["versions"] == {name: f"{name} 1" for name in COMPONENT_CLASSES}
     assert "Kubernetes" in facts["stand_ins"]

@@ -7,7 +7,7 @@ import pytest
 
 from blinkchamber.local import bring_up
 from blinkchamber.local.layout import load_values
-from blinkchamber.local.target import LocalTarget, state_of
+from blinkchamber.local.target import LocalTarget, platform_state_folder
 from chaosblink.waiting import until
 
 
@@ -19,10 +19,10 @@ def test_a_failed_up_says_where_its_logs_are(tmp_path, monkeypatch):
         raise bring_up.StartFailed("redis did not come up", server.name, target.log(server))
 
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    monkeypatch.setattr(bring_up, "_start", start_only_redis)
+    monkeypatch.setattr(bring_up, "_start_servers", start_only_redis)
     with pytest.raises(bring_up.StartFailed, match="did not come up; all logs are kept in") as raised:
         bring_up.up("failed-up", load_values(), "loopback", lambda _: None)
     kept = Path(str(raised.value).split()[-1])
     assert (kept / f"{raised.value.instance}.log").read_text()
     assert kept.stat().st_mode & 0o077 == 0
-    assert not state_of("failed-up").exists()
+    assert not platform_state_folder("failed-up").exists()

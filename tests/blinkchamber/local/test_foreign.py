@@ -52,7 +52,7 @@ def test_down_refuses_a_copy_of_a_platforms_folder(state, links) -> None:
 
 @pytest.mark.usefixtures("state")
 def test_up_refuses_a_foreign_namespace_with_an_instances_name(links, monkeypatch) -> None:
-    monkeypatch.setattr(network, "inode", lambda node: int(node.endswith("vault-0")))
+    monkeypatch.setattr(network, "namespace_inode", lambda node: int(node.endswith("vault-0")))
     monkeypatch.setattr(bring_up.preflight, "check", lambda *_: True)
     with pytest.raises(PlatformError, match="vault-0 exists, and is not ours"):
         bring_up.up("new", load_values(("vault.product=openbao",)), "namespaces", print)

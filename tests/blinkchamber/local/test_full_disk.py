@@ -19,7 +19,7 @@ def test_a_record_that_does_not_fit_leaves_no_folder(tmp_path: Path, monkeypatch
 
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(bring_up, "write_record", full)
-    monkeypatch.setattr(bring_up, "_free_memory", lambda *_: None)
+    monkeypatch.setattr(bring_up, "_free_shared_memory", lambda *_: None)
     with ExitStack() as stack, pytest.raises(OSError, match="No space left"):
-        bring_up._claim("full", load_values(), False, stack)
+        bring_up._claim_name_and_addresses("full", load_values(), False, stack)
     assert not (tmp_path / "state/full").exists()

@@ -42,7 +42,7 @@ def test_additional_servers_get_their_own_addresses_and_settings(monkeypatch):
     class Two(Server):
         name, port = "two", 2000
 
-    monkeypatch.setattr(components, "ALL", components.ALL | {"one": One, "two": Two})
+    monkeypatch.setattr(components, "COMPONENT_CLASSES", components.COMPONENT_CLASSES | {"one": One, "two": Two})
     entries = {"one": {"replicaCount": 2, "secrets": ["key"], "reaches": ["edge:5432"]}, "two": {"replicaCount": 1}}
     laid = Layout("try", load_values() | {"servers": entries}, "198.18.0", namespaces=True)
     ones, twos = laid.instances("one"), laid.instances("two")
@@ -55,7 +55,7 @@ def test_a_platform_that_is_older_than_a_component_has_none_of_it(monkeypatch):
     class New(Server):
         name, port = "new", 1000
 
-    monkeypatch.setattr(components, "ALL", components.ALL | {"new": New})
+    monkeypatch.setattr(components, "COMPONENT_CLASSES", components.COMPONENT_CLASSES | {"new": New})
     assert layout().instances("new") == []
 
 

@@ -32,7 +32,7 @@ USUAL = [
 )
 def test_an_address_range_in_use_is_skipped(more: list, first: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(network, "_ip", lambda *_: json.dumps([*USUAL, *more]))
-    assert next(network.prefixes(), None) == first
+    assert next(network.candidate_prefixes(), None) == first
 
 
 def test_each_network_has_an_interface_of_its_own() -> None:

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.supervisor import Supervisor, configure
+from blinkchamber.local.supervisor import Supervisor, write_supervisor_configuration
 from chaosblink.system.processes import started
 from chaosblink.waiting import until
 
@@ -19,7 +19,7 @@ UNREAPED = 'tail -f "$0/supervisord.conf" & echo $! >"$0/pid"; mv "$0/pid" "$0/s
 def test_a_value_of_any_characters_reaches_its_server(tmp_path: Path) -> None:
     values = load_values()
     values["redis"]["env"]["GIVEN"] = VALUE
-    configure(Layout("test", values, "127.18.0", False), tmp_path)
+    write_supervisor_configuration(Layout("test", values, "127.18.0", False), tmp_path)
     start = tmp_path / "files" / "redis" / "start.sh"
     start.parent.mkdir(parents=True)
     start.write_text('#!/bin/sh\nprintf %s "$GIVEN"\n')
@@ -43,7 +43,7 @@ def test_supervisord_counts_as_gone_even_if_it_is_not_reaped(tmp_path: Path) -> 
 
 
 def test_the_stores_and_the_servers_of_a_login_have_precedence_if_root_starts_them(tmp_path: Path) -> None:
-    configure(Layout("test", load_values(), "127.18.0", False), tmp_path)
+    write_supervisor_configuration(Layout("test", load_values(), "127.18.0", False), tmp_path)
     for name in ("edge-0", "identity-0", "pgpool-0", "postgresql-0", "redis-master-0", "sentinel-0", "vault-0"):
         assert ("nice -n -10" in (tmp_path / "programs" / name).read_text()) == (os.geteuid() == 0)
     assert "nice" not in (tmp_path / "programs" / "eventrelay-0").read_text()

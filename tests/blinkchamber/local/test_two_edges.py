@@ -8,7 +8,7 @@ import pytest
 
 from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
 from blinkchamber.local import network
-from blinkchamber.local.environment import enter, environment, hosts
+from blinkchamber.local.environment import enter_instance_prefix, hosts_file_text, start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 
 HERE = Layout("two", load_values(), "198.18.7", namespaces=True)
@@ -21,27 +21,27 @@ def test_there_are_two_edges() -> None:
 
 
 def test_a_name_resolves_to_every_edge_in_a_different_order_per_node() -> None:
-    said = [hosts(HERE, node).splitlines() for node in HERE.instances("identity")]
+    said = [hosts_file_text(HERE, node).splitlines() for node in HERE.instances("identity")]
     assert said[0] == ["127.0.0.1 localhost", *(f"{edge} {EDGE_HOST} {REDIS_HOST}" for edge in EDGES)]
     assert said[1][1:] == said[0][:0:-1]
 
 
 def test_identity_runs_with_its_hosts_file_and_other_servers_with_the_machines(tmp_path: Path) -> None:
     node, vault = HERE.instances("identity")[0], HERE.instances("vault")[0]
-    command = enter(HERE, tmp_path, node)
+    command = enter_instance_prefix(HERE, tmp_path, node)
     assert command[0] == "nsenter"
     assert "unshare" in command
     assert command[-1] == str(tmp_path)
     assert 'mount --bind "$0/instances/identity-0/hosts" /etc/hosts' in command[-2]
-    assert enter(HERE, tmp_path, vault) == ["nsenter", f"--net=/run/netns/{vault.node}"]
-    assert enter(LOOPBACK, tmp_path, LOOPBACK.instances("identity")[0]) == []
+    assert enter_instance_prefix(HERE, tmp_path, vault) == ["nsenter", f"--net=/run/netns/{vault.node}"]
+    assert enter_instance_prefix(LOOPBACK, tmp_path, LOOPBACK.instances("identity")[0]) == []
 
 
 def test_identity_gets_host_names_except_on_loopback(tmp_path: Path) -> None:
-    told = environment(HERE, tmp_path, HERE.instances("identity")[1])
+    told = start_script_variables(HERE, tmp_path, HERE.instances("identity")[1])
     assert (told["DATABASE_HOST"], told["REDIS_HOST"]) == (EDGE_HOST, REDIS_HOST)
     assert told["VAULT_ADDR"] == f"https://{EDGE_HOST}:8200"
-    told = environment(LOOPBACK, tmp_path, LOOPBACK.instances("identity")[1])
+    told = start_script_variables(LOOPBACK, tmp_path, LOOPBACK.instances("identity")[1])
     assert (told["DATABASE_HOST"], told["REDIS_HOST"]) == ("127.18.7.10,127.18.7.11", "127.18.7.10")
 
 

@@ -17,7 +17,7 @@ import pytest
 
 from blinkchamber.chart import vault_download as download
 from blinkchamber.chart import vault_program
-from blinkchamber.chart.chart_values import complete, overridden
+from blinkchamber.chart.chart_values import apply_overrides, with_chart_defaults
 from chaosblink.platforms import PlatformError
 from chaosblink.system.environment import CALLERS
 from tests.support.claims import free_port
@@ -49,7 +49,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 def chosen(*sets: str) -> tuple[Path | None, str]:
     lines: list[str] = []
-    return vault_program.choose(complete(overridden({}, sets)), lines.append), "\n".join(lines)
+    return vault_program.choose(with_chart_defaults(apply_overrides({}, sets)), lines.append), "\n".join(lines)
 
 
 def test_vault_is_downloaded_once_and_its_licence_is_named(package: Path) -> None:

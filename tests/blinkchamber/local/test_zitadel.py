@@ -17,7 +17,7 @@ import yaml
 
 from blinkchamber.chart import zitadel_program
 from blinkchamber.local import zitadel
-from blinkchamber.local.environment import environment
+from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
@@ -38,7 +38,7 @@ def program(folder: Path, says: str = "zitadel version v4.19.2") -> Path:
 def given(folder: Path, *overrides: str) -> dict[str, str]:
     """Return the variables of the first identity node."""
     layout = Layout("try", load_values(overrides), "198.18.0", namespaces=True)
-    return environment(layout, folder, layout.instances("identity")[0])
+    return start_script_variables(layout, folder, layout.instances("identity")[0])
 
 
 def zitadels_variables(folder: Path, *overrides: str) -> dict[str, str]:

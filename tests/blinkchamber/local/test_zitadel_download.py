@@ -50,7 +50,7 @@ def test_the_release_is_downloaded_once_and_its_licence_is_named(archive: Path) 
 
 @pytest.mark.usefixtures("archive")
 def test_kinds_image_gets_the_release() -> None:
-    found = images.variables("kind-try", ("zitadel.program=release", "vault.product=openbao"))
+    found = images.build_variables("kind-try", ("zitadel.program=release", "vault.product=openbao"))
     assert Path(found["ZITADEL"]).read_bytes() == PROGRAM
 
 
@@ -99,11 +99,11 @@ def test_kinds_program_is_for_linux_and_is_not_run_here(tmp_path: Path) -> None:
     (program := tmp_path / "zitadel").touch(0o755)
     values = (f"zitadel.program={program}", "vault.product=openbao")
     program.write_bytes(b"\x7fELF for another processor, from github.com/zitadel")
-    assert images.variables("kind-try", values)["ZITADEL"] == str(program)
+    assert images.build_variables("kind-try", values)["ZITADEL"] == str(program)
     for content in (b"\xcf\xfa\xed\xfe zitadel for macOS", b"\x7fELF another product", b""):
         program.write_bytes(content)
         with pytest.raises(PlatformError, match="is not ZITADEL's program for Linux"):
-            images.variables("kind-try", values)
+            images.build_variables("kind-try", values)
 
 
 @pytest.mark.parametrize("problem", ["does not match", "64 lower-case", "HTTP 404", "be unpacked", "no connection"])

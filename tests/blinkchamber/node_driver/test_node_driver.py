@@ -15,7 +15,7 @@ import pytest
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.node_driver import launch, nodes
-from blinkchamber.node_driver.nodes import Container, Engine, of_cluster
+from blinkchamber.node_driver.nodes import ContainerEngine, NodeContainer, engine_of_cluster
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, undo_all
 from chaosblink.injection.guardian import Guardian
@@ -82,7 +82,7 @@ def test_a_node_that_cannot_be_frozen_at_once_is_frozen_at_the_next_attempt(driv
 
 
 def test_a_kill_without_effect_is_an_error_and_leaves_nothing(driver: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr("blinkchamber.node_driver.faults.DEATH_S", 0.2)
+    monkeypatch.setattr("blinkchamber.node_driver.faults.DEATH_WITHIN_S", 0.2)
     driver.engine.broken = True
     with pytest.raises(PlatformError, match="is still there"):
         driver.client().ask("kill", _body(_victims(driver, name="worker"), "kill"))
@@ -286,10 +286,10 @@ esac
 
 
 def test_an_engine_lists_its_nodes(program: Path) -> None:
-    engine = of_cluster("try")
+    engine = engine_of_cluster("try")
     assert engine.program == "docker"
     (node,) = engine.nodes()
-    assert replace(node, started=0) == Container(
+    assert replace(node, started=0) == NodeContainer(
         "try-worker", "abc", "worker", "running", 7, 0, "kind", "172.18.0.3", "172.18.0.1"
     )
     assert node.started == pytest.approx(1795541432.243, abs=0.001)
@@ -298,7 +298,7 @@ def test_an_engine_lists_its_nodes(program: Path) -> None:
 
 def test_a_registry_free_clusters_nodes_are_in_podmans_own_store(program: Path, tmp_path: Path) -> None:
     (tmp_path / "cache" / "nodes" / "try").mkdir(parents=True)
-    engine = of_cluster("try")
+    engine = engine_of_cluster("try")
     assert engine.program == "podman"
     assert engine._environment["CONTAINERS_STORAGE_CONF"] == str(tmp_path / "cache" / "storage.conf")
     program.write_text("")
@@ -311,33 +311,33 @@ def test_a_registry_free_clusters_nodes_are_in_podmans_own_store(program: Path, 
 
 
 def test_docker_is_asked_for_no_address(program: Path) -> None:
-    Engine("try", "docker", {}).start("try-worker", "kind", "172.18.0.3")
+    ContainerEngine("try", "docker", {}).start("try-worker", "kind", "172.18.0.3")
     assert program.read_text().splitlines() == ["docker start try-worker"]
 
 
 def test_an_engine_that_refuses_or_knows_no_such_cluster_says_so_in_one_line(program: Path) -> None:
     assert program
     with pytest.raises(PlatformError, match="docker kill refused: no such container"):
-        Engine("try", "docker", {}).kill("try-worker")
+        ContainerEngine("try", "docker", {}).kill("try-worker")
     with pytest.raises(PlatformError, match="no container engine of this machine has nodes of the kind cluster other"):
-        of_cluster("other")
+        engine_of_cluster("other")
 
 
 def test_faults_of_a_killed_driver_are_undone_without_the_cluster(
     driver: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
-    monkeypatch.setattr(nodes, "of_cluster", lambda _: driver.engine)
-    assert launch.undo_left("kind-try") == []
-    assert launch.undo_left("a-cluster-of-somebodys") == []
+    monkeypatch.setattr(nodes, "engine_of_cluster", lambda _: driver.engine)
+    assert launch.undo_leftover_node_faults("kind-try") == []
+    assert launch.undo_leftover_node_faults("a-cluster-of-somebodys") == []
     left = nodes.open_nodes("try")
     victims = [journal.victim_from_json(victim) for victim in _victims(driver, name="worker")]
     journal.plan(left, "kill", {}, "", victims, 600)
     driver.engine.kill("worker")
-    with nodes.alone("try"), pytest.raises(PlatformError, match="a run breaks nodes of kind-try"):
-        launch.undo_left("kind-try")
+    with nodes.driver_lock("try"), pytest.raises(PlatformError, match="a run breaks nodes of kind-try"):
+        launch.undo_leftover_node_faults("kind-try")
     assert not _running(driver, "worker")
-    (line,) = launch.undo_left("kind-try")
+    (line,) = launch.undo_leftover_node_faults("kind-try")
     assert "undone, nothing is left" in line
     assert _running(driver, "worker")
 
@@ -361,17 +361,17 @@ def test_another_program_on_the_port_is_not_mistaken_for_the_driver(monkeypatch:
 def test_a_run_goes_on_without_node_faults_if_docker_has_a_network_of_its_own(
     told: str, gateway: str, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Engine, "_run", lambda *_: told)
-    monkeypatch.setattr(Engine, "gateway", lambda _: gateway)
-    monkeypatch.setattr(launch, "of_cluster", lambda name: Engine(name, "docker", {}))
+    monkeypatch.setattr(ContainerEngine, "_run", lambda *_: told)
+    monkeypatch.setattr(ContainerEngine, "gateway", lambda _: gateway)
+    monkeypatch.setattr(launch, "engine_of_cluster", lambda name: ContainerEngine(name, "docker", {}))
     said: list[str] = []
-    with launch.driver("kind-try", said.append) as address:
+    with launch.running_node_driver("kind-try", said.append) as address:
         assert address == ""
     (line,) = said
     assert why in line
 
 
 def test_docker_as_a_service_of_this_machine_gets_a_driver(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Engine, "_run", lambda *_: "Ubuntu 24.04 [name=seccomp name=cgroupns]")
-    monkeypatch.setattr(Engine, "gateway", lambda _: "127.0.0.1")
-    assert launch._address(Engine("try", "docker", {})) == "127.0.0.1"
+    monkeypatch.setattr(ContainerEngine, "_run", lambda *_: "Ubuntu 24.04 [name=seccomp name=cgroupns]")
+    monkeypatch.setattr(ContainerEngine, "gateway", lambda _: "127.0.0.1")
+    assert launch._host_address(ContainerEngine("try", "docker", {})) == "127.0.0.1"

@@ -38,7 +38,7 @@ def release(replicas=3, resources=None, claims=(), **pod):
     ],
 )
 def test_there_are_enough_nodes(chart, count):
-    assert nodes.needed(chart, LAPTOP) == count
+    assert nodes.count_needed(chart, LAPTOP) == count
 
 
 @pytest.mark.parametrize(
@@ -52,18 +52,18 @@ def test_there_are_enough_nodes(chart, count):
 )
 def test_what_cannot_fit_is_refused(chart, said):
     with pytest.raises(PlatformError, match=said):
-        nodes.needed(chart, LAPTOP)
+        nodes.count_needed(chart, LAPTOP)
 
 
 def test_the_report_says_if_the_machine_is_overbooked():
-    assert not list(nodes.overbooked(release(3, {"requests": {"cpu": "1"}}), LAPTOP))
-    [said] = nodes.overbooked(release(3, {"requests": {"cpu": "2"}}), LAPTOP)
+    assert not list(nodes.overbooking_warnings(release(3, {"requests": {"cpu": "1"}}), LAPTOP))
+    [said] = nodes.overbooking_warnings(release(3, {"requests": {"cpu": "2"}}), LAPTOP)
     assert "request 6 cores" in said
 
 
 def test_nodes_get_the_selected_labels_and_zones_of_their_own():
     chart = release(nodeSelector={"pool": "db", "kubernetes.io/os": "linux"}, **apart(OWN | {"topologyKey": ZONE}))
-    assert nodes.labels(chart, 2) == [{"pool": "db", ZONE: "kind-1"}, {"pool": "db", ZONE: "kind-2"}]
+    assert nodes.labels_by_node(chart, 2) == [{"pool": "db", ZONE: "kind-1"}, {"pool": "db", ZONE: "kind-2"}]
 
 
 def test_the_storage_classes_of_claims_are_found():

@@ -7,7 +7,7 @@ import yaml
 from click.testing import CliRunner
 
 from blinkchamber.own_chart import zitadel as own_chart_zitadel
-from blinkchamber.own_chart.set_up import SetUp, _checked, read_corrections
+from blinkchamber.own_chart.set_up import ServerSetUp, _parse_and_check, read_corrections
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import api
@@ -36,7 +36,7 @@ def zitadel(shop):
 
 
 def set_up(shop, corrections):
-    return SetUp(shop.api, "shop", corrections, lambda _: None, own_cluster=True)
+    return ServerSetUp(shop.api, "shop", corrections, lambda _: None, own_cluster=True)
 
 
 def test_corrections_win_key_by_key(shop, tmp_path):
@@ -136,4 +136,4 @@ def test_the_users_own_account_is_left_alone(shop, monkeypatch):
 def test_the_cost_of_the_password_hash_is_read_from_the_pod(settings, cost):
     assert own_chart_zitadel.bcrypt_cost(settings) == cost
     entry = {"namespace": "a", "selector": "app=a", "service": "a:80", "secret": "a", "issuer": "https://id.test"}
-    assert _checked({"identity": entry | {"bcrypt_cost": own_chart_zitadel.bcrypt_cost(settings)}})
+    assert _parse_and_check({"identity": entry | {"bcrypt_cost": own_chart_zitadel.bcrypt_cost(settings)}})

@@ -9,11 +9,11 @@ from contextlib import contextmanager
 import httpx
 import pytest
 
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.conformance.scratch import Process, address
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.conformance.scratch import ScratchProcess, random_loopback_address
 from blinkchamber.local import preflight
 from blinkchamber.own_chart import tokens
-from blinkchamber.own_chart.set_up import SetUp, as_text
+from blinkchamber.own_chart.set_up import ServerSetUp, as_yaml
 from chaosblink.components import tls
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
@@ -31,11 +31,11 @@ HOST = "vault.example.test"
 class Servers:
     def __init__(self, shop, folder, count, secured=False, retry_join=False, auto_unseal=False):
         self.shop, self.folder, self.processes, self.said = shop, folder, {}, []
-        self.addresses = {f"vault-{number}": address() for number in range(count)}
-        Authority("test").issue(folder / "tls", [], [HOST])
+        self.addresses = {f"vault-{number}": random_loopback_address() for number in range(count)}
+        CertificateAuthority("test").issue(folder / "tls", [], [HOST])
         self.scheme, files = "https" if secured else "http", folder / "tls"
         self._trust = tls.trust(files / "ca.crt", HOST)
-        shop.secret("other", {"ca.crt": Authority("other").certificate().decode()})
+        shop.secret("other", {"ca.crt": CertificateAuthority("other").certificate().decode()})
         shop.secret("tls", {"vault.ca": (files / "ca.crt").read_text(), "vault.key": (files / "tls.key").read_text()})
         shop.service("vault-active", LABELS, 8200)
         key = secrets.token_hex(32)
@@ -56,8 +56,8 @@ class Servers:
             shop.pod(name, place, LABELS, {"name": "vault", "ports": [{"containerPort": 8200}]}, volumes)
 
     def start(self, name):
-        command = [str(preflight.bao()), "server", f"-config={self.folder}/{name}.json"]
-        self.processes[name] = Process(command, self.folder / f"{name}.log", {"HOME": "/", "PATH": os.defpath})
+        command = [str(preflight.openbao_path()), "server", f"-config={self.folder}/{name}.json"]
+        self.processes[name] = ScratchProcess(command, self.folder / f"{name}.log", {"HOME": "/", "PATH": os.defpath})
         until(lambda: self.seal(name), 60, f"{name} answers")
 
     def ask(self, name, path, token="", **body):
@@ -69,12 +69,12 @@ class Servers:
         return self.ask(name, "sys/seal-status").json()
 
     def set_up(self, own_cluster=True):
-        return SetUp(self.shop.api, "shop", {}, self.said.append, own_cluster=own_cluster)
+        return ServerSetUp(self.shop.api, "shop", {}, self.said.append, own_cluster=own_cluster)
 
 
 @contextmanager
 def running(folder, count, **options):
-    with local_pods.serving({"PATH": f"{preflight.bao().parent}:{os.defpath}", "HOME": str(folder)}) as shop:
+    with local_pods.serving({"PATH": f"{preflight.openbao_path().parent}:{os.defpath}", "HOME": str(folder)}) as shop:
         servers = Servers(shop, folder, count, **options)
         try:
             for name in servers.addresses:
@@ -106,9 +106,11 @@ def test_every_server_is_opened_and_the_token_writes_only_below_chaos(tmp_path, 
 def test_a_restarted_server_is_unsealed_and_no_key_is_shown(tmp_path):
     with running(tmp_path, 1, secured=True) as servers:
         set_up, file, timeline = servers.set_up(), tmp_path / "platform.yaml", tmp_path / "timeline.jsonl"
-        file.write_text(as_text(set_up.platform()))
+        file.write_text(as_yaml(set_up.platform()))
         with set_up.vault_variables() as variables:
-            subprocess.run([preflight.bao(), "secrets", "list"], env=variables, check=True, capture_output=True)
+            subprocess.run(
+                [preflight.openbao_path(), "secrets", "list"], env=variables, check=True, capture_output=True
+            )
         target = DescribedTarget(servers.shop.api, "mine", platform_file.read(file), tmp_path)
         with after_start.running_for_new_containers(target, timeline):
             servers.processes["vault-0"].stop()

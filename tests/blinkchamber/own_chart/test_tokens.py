@@ -55,11 +55,11 @@ def zitadel(monkeypatch):
                 server.tokens[number] = f"secret-{number}"
                 return dict(zip(own_chart_zitadel.TOKEN_KEYS, (f"secret-{number}", number), strict=True))
 
-        monkeypatch.setattr(zitadel_setup, "guest_setup", lambda *_: Setup())
-        monkeypatch.setattr(pods, "_certificate", lambda _: None)
+        monkeypatch.setattr(zitadel_setup, "setup_for_user_chart", lambda *_: Setup())
+        monkeypatch.setattr(pods, "_presented_certificate", lambda _: None)
         monkeypatch.setattr(api, "connect", lambda _: shop.api)
         monkeypatch.setattr(described_rights, "revoke", lambda _: None)
-        monkeypatch.setattr(release_suite, "disallow", lambda *_: None)
+        monkeypatch.setattr(release_suite, "disallow_chaos", lambda *_: None)
         admin, part = own_chart_zitadel.Administrator("a test", "admin"), Parts({"identity": entry})["identity"]
         server.set_up = lambda: own_chart_zitadel.set_up(shop.api, part, admin, knows_issuer=True)
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()

@@ -6,13 +6,13 @@ import os
 
 import pytest
 
-from blinkchamber.conformance.scratch import vaults
+from blinkchamber.conformance.scratch import scratch_vaults
 from chaosblink.waiting import until
 
 
 @pytest.mark.long
 def test_full_audit_logs_are_replaced_and_hold_no_secret() -> None:
-    with vaults() as made:
+    with scratch_vaults() as made:
         server = made.make("vault-0", seal_key=b"k" * 32).start()
         begun = server.ask("PUT", "sys/init", {"recovery_shares": 1, "recovery_threshold": 1})
         server.token = token = begun.json()["root_token"]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.chart import secret_files
-from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
 from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
@@ -54,7 +54,7 @@ def test_every_role_can_log_in_although_the_leader_changed(tmp_path: Path, path:
     passwords = ["zitadel-password", "redis-password", "masterkey", "login-client-token", "user-password"]
     for name in [*passwords, *(f"vault-{role}-password" for role in KNOWN_ROLES)]:
         secret_files.write_private(secrets / name, f"the {name}".encode())
-    with vaults() as made:
+    with scratch_vaults() as made:
         key = b"k" * 32
         servers = [made.make(f"vault-{number}", seal_key=key) for number in range(3)]
         peers = {server.name: server.address for server in servers}

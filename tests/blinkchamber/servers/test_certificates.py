@@ -11,8 +11,8 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.servers.certificates import Folders, Renewal, due, signed
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.servers.certificates import FolderStore, Renewal, is_due_for_renewal, is_signed_by
 
 SERVERS = ("edge-0", "vault-0")
 
@@ -20,7 +20,7 @@ SERVERS = ("edge-0", "vault-0")
 class Signer:
     """Signs as Vault does, with authorities made here."""
 
-    def __init__(self, authority: Authority, folder: Path) -> None:
+    def __init__(self, authority: CertificateAuthority, folder: Path) -> None:
         self.authority, self._folder = authority, folder
 
     def sign(self, old: x509.Certificate) -> tuple[bytes, bytes, x509.Certificate]:
@@ -30,7 +30,7 @@ class Signer:
         return certificate, key, x509.load_pem_x509_certificate(self.authority.certificate())
 
     def next_authority(self) -> x509.Certificate:
-        self._next = Authority("next")
+        self._next = CertificateAuthority("next")
         return x509.load_pem_x509_certificate(self._next.certificate())
 
     def sign_by(self, authority: x509.Certificate) -> None:
@@ -41,39 +41,39 @@ class Signer:
 @pytest.fixture
 def signer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Signer:
     """Two servers with valid certificates, and no waiting between steps."""
-    monkeypatch.setattr(Folders, "seen_s", 0)
-    first = Authority("first")
+    monkeypatch.setattr(FolderStore, "seen_s", 0)
+    first = CertificateAuthority("first")
     for server in SERVERS:
         first.issue(tmp_path / "instances" / server / "tls", ["127.0.0.1"], [server])
     (tmp_path / "ca.crt").write_bytes(first.certificate())
     return Signer(first, tmp_path / "signed")
 
 
-def trusted_by_all(place: Folders) -> bool:
-    return all(any(signed(one, each) for each in place.trusted()) for one in place.certificates().values())
+def trusted_by_all(place: FolderStore) -> bool:
+    return all(any(is_signed_by(one, each) for each in place.trusted()) for one in place.certificates().values())
 
 
 def test_nothing_is_renewed_early(signer: Signer, tmp_path: Path) -> None:
-    place = Folders(tmp_path)
+    place = FolderStore(tmp_path)
     before = place.certificates()
     Renewal(place, signer).look()
     assert place.certificates() == before
 
 
 def test_an_expiring_certificate_is_renewed_for_the_same_names(signer: Signer, tmp_path: Path) -> None:
-    place = Folders(tmp_path)
-    old = Authority("first", datetime.timedelta(minutes=10))
+    place = FolderStore(tmp_path)
+    old = CertificateAuthority("first", datetime.timedelta(minutes=10))
     old.issue(tmp_path / "instances" / "edge-0" / "tls", ["127.0.0.1"], ["edge-0", "app.test"])
-    assert due(place.certificates()["edge-0"])
+    assert is_due_for_renewal(place.certificates()["edge-0"])
     Renewal(place, signer).look()
     renewed = place.certificates()["edge-0"]
-    assert not due(renewed)
+    assert not is_due_for_renewal(renewed)
     names = renewed.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert names.get_values_for_type(x509.DNSName) == ["edge-0", "app.test"]
 
 
 def test_every_certificate_stays_trusted_at_each_step_of_a_new_ca(signer: Signer, tmp_path: Path) -> None:
-    place = Folders(tmp_path)
+    place = FolderStore(tmp_path)
     renewal = Renewal(place, signer)
     old = place.trusted()
     renewal.next_authority()
@@ -89,12 +89,12 @@ def test_every_certificate_stays_trusted_at_each_step_of_a_new_ca(signer: Signer
 
 
 def test_an_externally_created_ca_waits_until_it_is_trusted(signer: Signer, tmp_path: Path) -> None:
-    place = Folders(tmp_path)
-    Authority("first", datetime.timedelta(minutes=10)).issue(
+    place = FolderStore(tmp_path)
+    CertificateAuthority("first", datetime.timedelta(minutes=10)).issue(
         tmp_path / "instances" / "edge-0" / "tls", ["127.0.0.1"], ["edge-0"]
     )
     before = place.certificates()
-    signer.authority = Authority("by hand")
+    signer.authority = CertificateAuthority("by hand")
     renewal = Renewal(place, signer)
     renewal.look()
     assert place.certificates() == before

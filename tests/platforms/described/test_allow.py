@@ -90,7 +90,7 @@ def test_a_pull_secret_is_copied_for_every_account_and_removed_again(cluster):
         assert cluster.applied[f"ServiceAccount/chaosblink/{account}"]["imagePullSecrets"] == [
             {"name": "chaosblink-pull"}
         ]
-    release_suite.disallow(api_for_context(CONTEXT), print)
+    release_suite.disallow_chaos(api_for_context(CONTEXT), print)
     assert "Secret/chaosblink/chaosblink-pull" not in cluster.applied
 
 
@@ -122,7 +122,7 @@ def test_our_platforms_agents_keep_their_priority_unless_it_is_reserved(cluster,
         return status, {"message": said}
 
     cluster.shop.api.acts["POST", f"{OWN}/pods"] = try_pod
-    release_suite.allow(api_for_context(CONTEXT), "suite", "", "", print)
+    release_suite.allow_chaos(api_for_context(CONTEXT), "suite", "", "", print)
     assert cluster.allow("first").exit_code == 0  # a file leaves them on every node
     assert ("priorityClassName" in agent_placement.pod_spec(cluster.agents)) == priority
     assert "affinity" not in agent_placement.pod_spec(cluster.agents)
@@ -132,7 +132,7 @@ def test_a_failed_allow_of_our_platform_removes_its_labels_too(cluster):
     cluster.shop.api.objects["/api/v1/namespaces/database"]["metadata"]["labels"].clear()
     cluster.starts = False
     with pytest.raises(PlatformError, match="taken back"):
-        release_suite.allow(api_for_context(CONTEXT), "suite", "", "0 2 * * *", print)
+        release_suite.allow_chaos(api_for_context(CONTEXT), "suite", "", "0 2 * * *", print)
     assert {each["kind"] for each in cluster.applied.values()} == {"Namespace", "PersistentVolumeClaim"}
     assert (cluster.allows("database"), cluster.allows("identity")) == (None, names.ALLOWED)
 

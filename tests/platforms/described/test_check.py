@@ -148,7 +148,7 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
     }
     (tmp_path / "bao.json").write_text(json.dumps(settings))
     with ExitStack() as stack:
-        start(stack, [preflight.bao(), "server", "-config", tmp_path / "bao.json"])
+        start(stack, [preflight.openbao_path(), "server", "-config", tmp_path / "bao.json"])
         until(lambda: bao.get("/sys/seal-status"), 60, "it answers")
         made = bao.post("/sys/init", json={"secret_shares": 1, "secret_threshold": 1}).json()
         bao.post("/sys/unseal", json={"key": made["keys"][0]})

@@ -42,7 +42,7 @@ def bao(tmp_path_factory):
         ExitStack() as stack,
         httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", timeout=60, trust_env=False) as root,
     ):
-        start(stack, [preflight.bao(), "server", "-config", folder / "bao.json"])
+        start(stack, [preflight.openbao_path(), "server", "-config", folder / "bao.json"])
         until(lambda: root.get("/sys/seal-status"), 60, "it answers")
         made = root.post("/sys/init", json={"secret_shares": 1, "secret_threshold": 1}).json()
         root.post("/sys/unseal", json={"key": made["keys"][0]})

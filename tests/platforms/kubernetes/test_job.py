@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster import release_suite, values
-from blinkchamber.cluster.release_suite import ReleaseJob, render
+from blinkchamber.cluster.release_suite import ReleaseJob, render_template
 from blinkchamber.lifecycle import cluster_life
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import execution, job, run_volume
@@ -112,7 +112,7 @@ def test_any_other_run_has_the_account_of_runs_and_nothing_else(cluster: Any) ->
 
 def test_a_conformance_run_has_only_these_rights() -> None:
     """Nothing that makes, changes or deletes an object of the platform; secrets only by name."""
-    roles = [each for each in render("conformance", image="i") if each["kind"] in ("ClusterRole", "Role")]
+    roles = [each for each in render_template("conformance", image="i") if each["kind"] in ("ClusterRole", "Role")]
     rules = [rule for role in roles for rule in role["rules"]]
     assert rules
     for rule in rules:
@@ -139,8 +139,8 @@ def test_a_rollback_restores_nodes_first_and_has_the_driver_beside_it(
         asked.append("end")
 
     made: list[dict[str, Any]] = []
-    monkeypatch.setattr(cluster_life, "undo_left", left)
-    monkeypatch.setattr(cluster_life, "node_driver", driver)
+    monkeypatch.setattr(cluster_life, "undo_leftover_node_faults", left)
+    monkeypatch.setattr(cluster_life, "running_node_driver", driver)
     monkeypatch.setattr(Applied, "apply", lambda _, objects: made.extend(objects))
     monkeypatch.setattr(Applied, "remove", lambda *_: None)
     assert cluster_life.Cluster("x", "kubernetes").run_command(["rollback"]) == 0

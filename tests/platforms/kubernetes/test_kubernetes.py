@@ -15,7 +15,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cluster import values
-from blinkchamber.cluster.release_listing import NOWHERE
+from blinkchamber.cluster.release_listing import REFUSING_ADDRESS
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.cli import main
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
@@ -193,7 +193,7 @@ def test_a_second_replica_belongs_to_the_set_of_its_master(api: Any) -> None:
 
 def test_an_instance_without_a_pod_is_down_and_not_forgotten(target: ReleaseTarget) -> None:
     (missing,) = [i for i in target.instances("vault") if i.name == "vault-2"]
-    assert missing.address == NOWHERE
+    assert missing.address == REFUSING_ADDRESS
     assert target.lifetime(missing) is None
     with pytest.raises(PlatformError, match="already down"):
         target.pod_reference(missing)

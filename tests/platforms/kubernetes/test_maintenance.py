@@ -75,7 +75,7 @@ def test_the_job_records_the_command_once_despite_lost_input_and_a_lost_answer(a
     for module in (job, release_suite):
         monkeypatch.setattr(module, "Applier", lambda _: SimpleNamespace(apply=applied.extend, remove=len))
     monkeypatch.setattr(values, "read_deployed", lambda _: {"images": {"suite": "suite:1"}})
-    monkeypatch.setattr(cluster_life, "node_driver", lambda *_: nullcontext(""))
+    monkeypatch.setattr(cluster_life, "running_node_driver", lambda *_: nullcontext(""))
     monkeypatch.setattr(jobs, "fetch", lambda *_: [])
 
     def log(_query):

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster.release_suite import config_map, render
+from blinkchamber.cluster.release_suite import config_map, render_template
 from blinkchamber.cluster.values import take_over_fields
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -21,7 +21,7 @@ from tests.support.kubernetes.fake_api import CONTEXT
 def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
     rules = [
         (verb, resource, tuple(rule.get("resourceNames", ())))
-        for each in render("release", image="i", certificate="c", nodes=["worker", "worker2"])
+        for each in render_template("release", image="i", certificate="c", nodes=["worker", "worker2"])
         if each["kind"] in ("Role", "ClusterRole") and each["metadata"]["name"] != "chaosblink-agent"
         for rule in each["rules"]
         for verb in rule["verbs"]
@@ -38,12 +38,12 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
         ("create", "pods/eviction", ()),
         ("patch", "statefulsets", ()),
         ("patch", "deployments", ()),
-        ("patch", "deployments/scale", (chart_names.IDENTITY, chart_names.INJECTOR)),
+        ("patch", "deployments/scale", (chart_names.IDENTITY_DEPLOYMENT, chart_names.INJECTOR_DEPLOYMENT)),
         ("patch", "nodes", ("worker", "worker2")),
-        ("delete", "serviceaccounts", (chart_names.IDENTITY,)),
-        ("create", "serviceaccounts", (chart_names.IDENTITY,)),
-        ("patch", "serviceaccounts", (chart_names.IDENTITY,)),
-        ("create", "serviceaccounts/token", (chart_names.IDENTITY,)),
+        ("delete", "serviceaccounts", (chart_names.IDENTITY_DEPLOYMENT,)),
+        ("create", "serviceaccounts", (chart_names.IDENTITY_DEPLOYMENT,)),
+        ("patch", "serviceaccounts", (chart_names.IDENTITY_DEPLOYMENT,)),
+        ("create", "serviceaccounts/token", (chart_names.IDENTITY_DEPLOYMENT,)),
     }
     assert not [rule for rule in rules if rule[1] == "secrets" and rule[0] in ("get", "list", "watch")]
     assert [rule for rule in rules if rule[1] == "namespaces"] == [
@@ -52,12 +52,12 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
 
 
 def test_without_drainable_nodes_no_right_to_drain_is_granted() -> None:
-    made = render("release", image="i", certificate="c", nodes=[])
+    made = render_template("release", image="i", certificate="c", nodes=[])
     assert not [each for each in made if each["metadata"]["name"] == "chaosblink-drain"]
 
 
 def test_what_a_run_may_patch_is_bound_by_admission() -> None:
-    made = render("release", image="i", certificate="c", nodes=["worker"])
+    made = render_template("release", image="i", certificate="c", nodes=["worker"])
     policies = {one["metadata"]["name"]: one["spec"] for one in made if one["kind"] == "ValidatingAdmissionPolicy"}
     bound = [one["spec"] for one in made if one["kind"] == "ValidatingAdmissionPolicyBinding"]
     resources = [rule["resources"] for spec in policies.values() for rule in spec["matchConstraints"]["resourceRules"]]
@@ -71,7 +71,7 @@ def test_what_a_run_may_patch_is_bound_by_admission() -> None:
 def test_a_job_is_not_repeated_and_sits_on_the_suites_node() -> None:
     variables = {"image": "i", "cluster": "u", "options": '--target kind --name "x"', "commit": "c", "folder": "f"}
     variables |= {"variables": {"CHAOSBLINK_NODE_DRIVER": "198.19.0.1"}, "account": "chaosblink-run"}
-    (job,) = render("job", name="n", arguments=["run", "--experiment=a b"], **variables)
+    (job,) = render_template("job", name="n", arguments=["run", "--experiment=a b"], **variables)
     pod = job["spec"]["template"]["spec"]
     assert job["spec"]["backoffLimit"] == 0
     assert pod["nodeSelector"] == {"chaosblink.io/suite": "true"}
@@ -79,7 +79,7 @@ def test_a_job_is_not_repeated_and_sits_on_the_suites_node() -> None:
     assert pod["serviceAccountName"] == "chaosblink-run"
     assert {"name": "CHAOSBLINK_NODE_DRIVER", "value": "198.19.0.1"} in pod["containers"][0]["env"]
     assert [each["secret"]["defaultMode"] for each in pod["volumes"] if "secret" in each] == [0o400, 0o400]
-    (nightly,) = render("nightly", schedule="0 2 * * *", arguments=["run"], **variables)
+    (nightly,) = render_template("nightly", schedule="0 2 * * *", arguments=["run"], **variables)
     assert nightly["spec"]["jobTemplate"]["spec"]["template"]["spec"]["restartPolicy"] == "Never"
     assert yaml_files.load(yaml.safe_dump(nightly)) == nightly
 

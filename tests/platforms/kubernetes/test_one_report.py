@@ -57,10 +57,10 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
 
     monkeypatch.setattr(run_folder, "RUNS", tmp_path / "runs")
     monkeypatch.setattr(cluster_life.Cluster, "_run", in_a_job)
-    monkeypatch.setattr(cluster_life, "node_driver", lambda *_: nullcontext(""))
+    monkeypatch.setattr(cluster_life, "running_node_driver", lambda *_: nullcontext(""))
     monkeypatch.setattr(job.cluster, "program", str)
     monkeypatch.setattr(job, "open_target", lambda _: plain)
-    monkeypatch.setattr(job, "record", lambda _, folder, *__: record("procedures", folder))
+    monkeypatch.setattr(job, "run_and_store_verdicts", lambda _, folder, *__: record("procedures", folder))
     return words
 
 
@@ -121,4 +121,4 @@ def test_a_result_that_is_missing_or_old_fails_the_run(target, tmp_path):
 )
 def test_the_suites_follow_only_a_whole_local_run_by_default(monkeypatch, place, options, wanted, follows):
     monkeypatch.setenv("CHAOSBLINK_TARGET", place)
-    assert bool(after_faults.step("x", options, wanted, print)) == follows
+    assert bool(after_faults.conformance_step_or_none("x", options, wanted, print)) == follows

@@ -4,7 +4,7 @@ import queue
 
 import pytest
 
-from blinkchamber.cluster.watched import Watched, items
+from blinkchamber.cluster.watched import CachedList, cached_list
 from chaosblink.platforms.kubernetes import api as client
 from chaosblink.waiting import until
 from tests.support.kubernetes.fake_api import CONTEXT
@@ -37,7 +37,7 @@ def pods(api):
 
 @pytest.fixture
 def watched(pods):
-    made = Watched(client.api_for_context(CONTEXT), "list pods", PATH)
+    made = CachedList(client.api_for_context(CONTEXT), "list pods", PATH)
     assert made.items() == ["a"]
     assert pods.watches == 0, "one look needs no watch"
     made.items()
@@ -71,7 +71,7 @@ def test_without_the_right_to_watch_every_use_reads_the_list(pods, watched):
 
 def test_clients_of_one_cluster_share_a_list(pods):
     def look():
-        return items(client.api_for_context(CONTEXT), "list pods", PATH)
+        return cached_list(client.api_for_context(CONTEXT), "list pods", PATH)
 
     assert [look(), look()] == [["a"], ["a"]]
     until(lambda: pods.watches, 5, "the watch begins")

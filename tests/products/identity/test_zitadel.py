@@ -115,7 +115,7 @@ def test_the_prober_takes_the_session_api_while_the_forms_are_recorded_apart(
     asyncio.run(prober.operate(Attempt("1", 0, 0, 5)))
     assert (fake.seen["session"], fake.seen["userinfo"]) == (1, 1)
     fake.status_of = {"authorize": 503}
-    with forms_watch.watched(route, tmp_path):
+    with forms_watch.recording_form_logins(route, tmp_path):
         assert len(read_operations(tmp_path / FORM_LOGINS)) == 1
     assert [(op.outcome, op.reason) for op in read_operations(tmp_path / FORM_LOGINS)] == [
         ("fail", "authorize:503")

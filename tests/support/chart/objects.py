@@ -18,7 +18,7 @@ Render = Callable[[str], Objects]
 def has_helm() -> None:
     """Skip a test that needs the program `helm` where there is none."""
     try:
-        helm.program()
+        helm.helm_path()
     except PlatformError as missing:
         pytest.skip(str(missing))
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.locations import CHART
 from tests.support.chart.ports import reserved_port
 
@@ -21,7 +21,7 @@ def running_edge(folder: Path, **variables: str) -> Iterator[dict[str, int]]:
     """Start an edge and yield the port of each entrance; servers that `variables` do not name do not exist."""
     (folder / "secrets").mkdir()
     (folder / "secrets" / "redis-password").write_text("swordfish")
-    Authority("test").issue(folder, ["127.0.0.1"], ["edge", "identity", "vault.blinkchamber.test"])
+    CertificateAuthority("test").issue(folder, ["127.0.0.1"], ["edge", "identity", "vault.blinkchamber.test"])
     reserved = ExitStack()
     ports = {
         name: reserved.enter_context(reserved_port()) for name in ("TLS", "VAULT", "POSTGRESQL", "REDIS", "METRICS")

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart import chart_names, vault_program
-from blinkchamber.chart.chart_values import merged
+from blinkchamber.chart.chart_values import merge_as_helm
 from blinkchamber.helm import Helm
 from chaosblink.system import yaml_files
 from chaosblink.waiting import until
@@ -110,7 +110,7 @@ def install_vault(folder: Path) -> None:
     request = f"req -x509 -newkey rsa:2048 -nodes -subj /CN=vault -addext subjectAltName={hosts}"
     certificate = call("openssl", *request.split(), "-keyout", folder / "key")
     put(VAULT, "vault-tls", {"tls.crt": certificate, "tls.key": (folder / "key").read_text()})
-    put(VAULT, chart_names.CA, {"ca.crt": certificate}, "ConfigMap")
+    put(VAULT, chart_names.CA_CONFIG_MAP, {"ca.crt": certificate}, "ConfigMap")
     kms = {name: (ROOT / "platform/chart/files/kms" / name).read_text() for name in ("kms.py", "seal.hcl")}
     put(VAULT, "kms", kms | {"seal-key": secrets.token_hex(16), "entrypoint": ENTRYPOINT})
     Helm("mine", VAULT, "vault").install(CHARTS / "vault", _values(), 300, wait=False)
@@ -138,4 +138,4 @@ def _values() -> dict[str, Any]:
         "affinity": "",
         "resources": {"requests": {"cpu": "100m"}},
     }
-    return merged(values, {"injector": {"enabled": False}, "server": small})
+    return merge_as_helm(values, {"injector": {"enabled": False}, "server": small})

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import psutil
 
-from blinkchamber.node_driver.nodes import Container
+from blinkchamber.node_driver.nodes import NodeContainer
 from chaosblink.platforms import PlatformError
 from chaosblink.waiting import until
 
@@ -30,7 +30,7 @@ class FakeEngine:
         for name in HOME:
             self._run(name)
 
-    def nodes(self) -> list[Container]:
+    def nodes(self) -> list[NodeContainer]:
         return [self._container(name) for name in sorted(self.processes)]
 
     def kill(self, name: str) -> None:
@@ -63,7 +63,7 @@ class FakeEngine:
     def _run(self, name: str) -> None:
         self.processes[name] = subprocess.Popen(["sleep", "600"], start_new_session=True)
 
-    def _container(self, name: str) -> Container:
+    def _container(self, name: str) -> NodeContainer:
         process = self.processes[name]
         runs = process.poll() is None
         status = "exited"
@@ -72,4 +72,4 @@ class FakeEngine:
             status = "paused" if frozen else "running"
         role = "control-plane" if name == "cp" else "worker"
         pid, address = (process.pid, self.address[name]) if runs else (0, "")
-        return Container(name, f"id-of-{name}", role, status, pid, 1.0, "net", address, "198.19.0.1")
+        return NodeContainer(name, f"id-of-{name}", role, status, pid, 1.0, "net", address, "198.19.0.1")

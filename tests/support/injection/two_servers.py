@@ -50,11 +50,15 @@ class TwoServers(ProcessTarget):
 
 @pytest.fixture
 def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
-    if why := network.refusal():
+    if why := network.why_no_namespaces():
         pytest.skip(why)
     monkeypatch.setenv(TRUSTED_CA, "")
     monkeypatch.setattr("chaosblink.products.redis.server.PATIENCE_S", 30.0)
-    prefix = next(each for each in [*network.prefixes()][::-1] if not network.is_in_use(each) and network.claim(each))
+    prefix = next(
+        each
+        for each in [*network.candidate_prefixes()][::-1]
+        if not network.is_in_use(each) and network.claim_prefix(each)
+    )
     name, made = f"faults-{os.getpid()}", TwoServers(tmp_path)
     both = [Instance(f"redis-{n}", "redis", n, f"{prefix}.{n + 1}", 6379, f"{name}-{n}") for n in range(2)]
     made.layout = SimpleNamespace(name=name, prefix=prefix, namespaces=True, instances=lambda: both)
@@ -66,7 +70,7 @@ def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
             data = tmp_path / "instances" / each.name / "data"
             data.mkdir(parents=True)
             options = ["--dir", str(data), "--requirepass", PASSWORD, "--appendonly", "yes"]
-            made.add(each, [*network.entering(each.node), "redis-server", *options])
+            made.add(each, [*network.nsenter_prefix(each.node), "redis-server", *options])
         until(lambda: all(ask(each, "PING") for each in both), 30, "Redis answers", every=0.02)
         yield made
     finally:

@@ -31,15 +31,15 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.system.child_process import what_went_wrong
 from chaosblink.waiting import wait_or_fail
 
-PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
+RESTORED_SERVER_PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
 """Where a restored server listens, as in platform/chart/files/backup/settings.sh; each further Redis set one higher."""
 ARCHIVED_WITHIN_S = 60.0
 """Seconds for the last WAL segment to reach the backup server."""
-MADE_WITHIN_S = 120.0
+BACKUP_WITHIN_S = 120.0
 """Seconds to wait for a backup, because a new platform has none yet."""
-READY = "ready "
+READY_LINE_PREFIX = "ready "
 """Begins the line with which a restore script reports success, followed by its duration in milliseconds."""
-RESTORED = "restored"
+RESTORED_ROLE = "restored"
 """The role of a restored server in a round's final reads."""
 
 
@@ -80,7 +80,7 @@ class Backups:
             assert drill.stdout is not None
             output: list[str] = []
             for line in drill.stdout:
-                if line.startswith(READY):
+                if line.startswith(READY_LINE_PREFIX):
                     break
                 output.append(line)
                 sys.stderr.write(line)
@@ -88,14 +88,14 @@ class Backups:
                 why = what_went_wrong("".join(output)) or "the drill gave no reason"
                 raise PlatformError(f"the backup of {store} could not be restored: {why}")
             try:
-                yield int(line.removeprefix(READY)) / 1000
+                yield int(line.removeprefix(READY_LINE_PREFIX)) / 1000
             finally:
                 drill.communicate()  # closing its input tells the script to stop the restored servers
 
     def server(self, store: str) -> Instance:
         """Return the server of a restored store: `postgresql`, `vault`, `redis-2`."""
         product, _, set_number = store.partition("-")
-        port = PORTS[product] + int(set_number or 1) - 1
+        port = RESTORED_SERVER_PORTS[product] + int(set_number or 1) - 1
         return replace(self.place, component=product, port=port)
 
     def wait_for_full_backup(self) -> None:
@@ -110,7 +110,7 @@ class Backups:
                 return False
             return bool(row and row[0])
 
-        wait_or_fail(exists, MADE_WITHIN_S, "a full backup is there", every=0.2)
+        wait_or_fail(exists, BACKUP_WITHIN_S, "a full backup is there", every=0.2)
 
     def _archive(self) -> None:
         """Switch to a new WAL segment, and wait until the old one is in the repository."""
@@ -138,6 +138,6 @@ def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
     reader = stores.of(spec, store)
     try:
         reader.position(server)  # a store may log in here
-        return FinalRead(store, server.name, RESTORED, time.monotonic_ns(), reader.ids(server))
+        return FinalRead(store, server.name, RESTORED_ROLE, time.monotonic_ns(), reader.ids(server))
     except Exception as error:
-        return failed_read(store, server, RESTORED, f"{type(error).__name__}: {error}")
+        return failed_read(store, server, RESTORED_ROLE, f"{type(error).__name__}: {error}")

@@ -18,26 +18,26 @@ from blinkchamber.components.vault import Vault
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 
-MARKS = 200
+MARKS_PER_BATCH = 200
 """The number of marks before the backup, and after it."""
-NAME = "restore-drill"
+DRILL_KEY = "restore-drill"
 """The name of the drill's secret in Vault and of its set in Redis."""
 
 
 @dataclass(frozen=True, slots=True)
-class Drill:
+class DrillResult:
     """The result for one store: restored and missing marks from before the backup, and marks from after it."""
 
     store: str
     restored_s: float
-    back: int
-    missing: int
-    later: int
+    earlier_restored: int
+    earlier_missing: int
+    later_restored: int
 
     @property
-    def right(self) -> bool:
+    def is_correct(self) -> bool:
         """Whether exactly the marks from before the backup were restored."""
-        return self.back > 0 and not self.missing and not self.later
+        return self.earlier_restored > 0 and not self.earlier_missing and not self.later_restored
 
 
 class MarkedStore:
@@ -56,7 +56,7 @@ class MarkedStore:
         raise NotImplementedError
 
 
-def restore_drill(target: Target) -> Iterator[Drill]:
+def restore_drill(target: Target) -> Iterator[DrillResult]:
     """Restore every store from its backup alone, one after the other; PlatformError when one cannot be restored."""
     backups = Backups(target)
     backups.wait_for_full_backup()
@@ -80,13 +80,17 @@ def restore_drill(target: Target) -> Iterator[Drill]:
             marked.write(later)
         with backups.restored(store, moment) as seconds:
             restored = marked.read(backups)
-        yield Drill(
-            store, seconds, back=len(before & restored), missing=len(before - restored), later=len(later & restored)
+        yield DrillResult(
+            store,
+            seconds,
+            earlier_restored=len(before & restored),
+            earlier_missing=len(before - restored),
+            later_restored=len(later & restored),
         )
 
 
 def _new_marks() -> set[str]:
-    return {secrets.token_hex(8) for _ in range(MARKS)}
+    return {secrets.token_hex(8) for _ in range(MARKS_PER_BATCH)}
 
 
 class PostgresqlMarks(MarkedStore):
@@ -123,11 +127,11 @@ class VaultMarks(MarkedStore):
 
     def write(self, marks: set[str]) -> None:
         self._marks |= marks
-        self._client().secrets.kv.v2.create_or_update_secret(f"chaos/{NAME}", dict.fromkeys(self._marks, ""))
+        self._client().secrets.kv.v2.create_or_update_secret(f"chaos/{DRILL_KEY}", dict.fromkeys(self._marks, ""))
 
     def read(self, backups: Backups) -> set[str]:
         read = self._client(backups).secrets.kv.v2.read_secret_version
-        return set(read(f"chaos/{NAME}", raise_on_deleted_version=True)["data"]["data"])
+        return set(read(f"chaos/{DRILL_KEY}", raise_on_deleted_version=True)["data"]["data"])
 
     def _client(self, backups: Backups | None = None) -> Any:
         """Return a client that is logged in to the live Vault or, with `backups`, to the restored one."""
@@ -150,12 +154,12 @@ class RedisMarks(MarkedStore):
         for number, (master,) in masters.items():
             with self._server.client(master) as client:
                 share = [mark for mark in marks if int(mark, 16) % len(masters) == number - 1]
-                client.sadd(NAME, *share)
-                client.expire(NAME, 3600)
+                client.sadd(DRILL_KEY, *share)
+                client.expire(DRILL_KEY, 3600)
 
     def read(self, backups: Backups) -> set[str]:
         marks: set[str] = set()
         for number in self._server.sets():
             with self._server.client(backups.server(f"redis-{number}")) as client:
-                marks |= client.smembers(NAME)
+                marks |= client.smembers(DRILL_KEY)
         return marks

@@ -30,13 +30,18 @@ def platform_file_of(target: Target) -> str:
     head = f"# The platform {target.name}. A run without --platform reads this from the platform itself."
     described = [name for name in target.components() if name in components.describable()]
     entries = [
-        yaml.safe_dump({name: entry(target, name)}, sort_keys=False) + _comments(target, name) for name in described
+        yaml.safe_dump({name: component_entry(target, name)}, sort_keys=False) + _comments(target, name)
+        for name in described
     ]
-    others = [f"# {name}: {_listed(target.instances(name))}" for name in target.components() if name not in described]
+    others = [
+        f"# {name}: {_names_and_addresses(target.instances(name))}"
+        for name in target.components()
+        if name not in described
+    ]
     return "\n".join([head, *entries, *others]).rstrip()
 
 
-def entry(target: Target, component: str) -> Entry:
+def component_entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
     product = components.entry_of(component)  # says which keys an entry of this component takes
     service = target.services().get(component, Service())
@@ -48,7 +53,11 @@ def entry(target: Target, component: str) -> Entry:
     if product.has_data:
         keys += ["hand_over", *SERVICE_GUARANTEES]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
-    location = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
+    location = (
+        _location_of_pods(target, component, files)
+        if in_cluster(target)
+        else _location_of_processes(target, component, files)
+    )
     if product.has_service and not in_cluster(target):
         location["service"] = authority(service.address.partition(",")[0], service.port)
     if component == "postgresql" and "backup" in target.components():
@@ -56,9 +65,9 @@ def entry(target: Target, component: str) -> Entry:
     return location | {key: settings[key] for key in keys if key in settings}
 
 
-def _processes(target: Target, component: str, files: dict[str, Path]) -> Entry:
+def _location_of_processes(target: Target, component: str, files: dict[str, Path]) -> Entry:
     """Return the keys of an entry that locate local servers, start and stop them, and name their account."""
-    servers = {each.name: authority(each.address, each.port) for each in _first_set(target, component)}
+    servers = {each.name: authority(each.address, each.port) for each in _servers_in_entry(target, component)}
     commands = {
         verb: f"{shlex.join(['chaosblink', verb, '--name', target.name])} {{name}}" for verb in ("start", "stop")
     }
@@ -67,7 +76,7 @@ def _processes(target: Target, component: str, files: dict[str, Path]) -> Entry:
     return location | ({"account": account} if account else {})
 
 
-def _pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
+def _location_of_pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
     """Return the keys of an entry that locate servers in a cluster, and name the Secret with their account."""
     assert in_cluster(target)
     first_server = target.member(target.instances(component)[0])
@@ -79,11 +88,11 @@ def _pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
         "container": first_server.container_name,
     }
     if keys := {name: file.name for name, file in files.items() if name != CA}:
-        location |= {"secret": chart_names.SECRETS, "keys": keys}
+        location |= {"secret": chart_names.PASSWORDS_SECRET, "keys": keys}
     return location
 
 
-def _first_set(target: Target, component: str) -> list[Instance]:
+def _servers_in_entry(target: Target, component: str) -> list[Instance]:
     """Return a component's servers; of Redis the first set, because an entry is one leader with its followers."""
     return [each for each in target.instances(component) if component != "redis" or each.ordinal == 0]
 
@@ -102,8 +111,8 @@ def _facts_without_key(target: Target, component: str) -> Iterator[str]:
     service = target.services().get(component, Service())
     if in_cluster(target) and service.address:
         yield f"clients enter through the edge, at {authority(service.address, service.port)}"
-    if further := [each for each in target.instances(component) if each not in _first_set(target, component)]:
-        yield f"further sets: {_listed(further)}"
+    if further := [each for each in target.instances(component) if each not in _servers_in_entry(target, component)]:
+        yield f"further sets: {_names_and_addresses(further)}"
     yield from (f"{name}: {file}" for name, file in service.files.items() if name not in _account_keys(component))
     for promise in (each.on(target.kind) for each in target.promises() if each.component == component):
         is_time_limit = promise.checker in ("outage", "redundancy")  # their bounds are in milliseconds
@@ -111,5 +120,5 @@ def _facts_without_key(target: Target, component: str) -> Iterator[str]:
             yield f"{promise.id}: {promise.bound / 1000:g}s"
 
 
-def _listed(instances: list[Instance]) -> str:
+def _names_and_addresses(instances: list[Instance]) -> str:
     return ", ".join(f"{each.name} at {authority(each.address, each.port)}" for each in instances)

@@ -1,7 +1,7 @@
 """Compares this machine's cores and memory with what a BlinkChamber needs, and chooses the optional parts that fit.
 
-`target` is `local` or `kind`. The core of the platform is always deployed; `PARTS` are optional. The argument `zitadel`
-says that the real ZITADEL runs in place of its lighter stand-in.
+`target` is `local` or `kind`. The core of the platform is always deployed; `OPTIONAL_PARTS` are optional. The argument
+`zitadel` says that the real ZITADEL runs in place of its lighter stand-in.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 import psutil
 
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from chaosblink.observer.machine import slowness
 from chaosblink.system.environment import for_tools
 from chaosblink.system.limits import allowed_cores, control_groups, numbers_in, real_cores
@@ -28,7 +28,7 @@ GIB = 2**30
 
 
 @dataclass(frozen=True, slots=True)
-class Machine:
+class MachineResources:
     """What this process may use: in a container its limits, which /proc/meminfo and the number of cores do not show."""
 
     cores: float
@@ -48,27 +48,27 @@ class Size(NamedTuple):
     memory_gib: float
 
 
-CORE = {"local": Size(1.3, 1.25), "kind": Size(3.0, 6.5)}
+CORE_PLATFORM_SIZES = {"local": Size(1.3, 1.25), "kind": Size(3.0, 6.5)}
 """By target: Vault, PostgreSQL, Redis, identity, events, edge and the run's clients; on kind also four nodes."""
-ZITADEL = Size(0.7, 0.75)
+ZITADEL_EXTRA_SIZE = Size(0.7, 0.75)
 """What ZITADEL itself needs beyond its stand-in, mostly for the logins that catch up after a failover."""
-PARTS = {
+OPTIONAL_PARTS = {
     "monitoring": Size(0.2, 0.35),
     "backup": Size(0.1, 0.1),
     "mail": Size(0.1, 0.1),
     "storage": Size(0.1, 0.2),
 }
 """Parts that `--set PART.enabled=false` leaves out. If not all fit, the first ones are deployed."""
-PROCESSES, PROCESSES_OF_CORE = 800, 400
+PROCESSES_WITH_ALL_PARTS, PROCESSES_WITHOUT_PARTS = 800, 400
 """Processes and threads of a local platform and a run on it: with all optional parts, and with none."""
 
 
-def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
+def _size_needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
     """Return what a platform with these optional parts needs."""
-    sizes = [CORE[target]]
+    sizes = [CORE_PLATFORM_SIZES[target]]
     if zitadel:
-        sizes.append(ZITADEL)
-    sizes += [PARTS[part] for part in parts]
+        sizes.append(ZITADEL_EXTRA_SIZE)
+    sizes += [OPTIONAL_PARTS[part] for part in parts]
     cores = sum(size.cores for size in sizes)
     memory_gib = sum(size.memory_gib for size in sizes)
     return Size(round(cores, 2), round(memory_gib, 2))
@@ -76,16 +76,16 @@ def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
 
 def size_with_all_parts(target: str, zitadel: bool = False) -> Size:
     """Return what a platform with all its parts needs."""
-    return _needed(target, zitadel, PARTS)
+    return _size_needed(target, zitadel, OPTIONAL_PARTS)
 
 
-def fitting(target: str, machine: Machine, zitadel: bool = False) -> dict[str, Any]:
+def values_for_fitting_parts(target: str, machine: MachineResources, zitadel: bool = False) -> dict[str, Any]:
     """Return the chart's values that switch each part on or off, so that the platform fits the machine."""
-    core = _needed(target, zitadel)
+    core = _size_needed(target, zitadel)
     spare_cores = machine.cores - core.cores
     spare_memory = machine.memory_gib - core.memory_gib
     values = {}
-    for part, size in PARTS.items():
+    for part, size in OPTIONAL_PARTS.items():
         fits = size.cores <= round(spare_cores, 2) and size.memory_gib <= spare_memory
         if fits:
             spare_cores -= size.cores
@@ -94,9 +94,9 @@ def fitting(target: str, machine: Machine, zitadel: bool = False) -> dict[str, A
     return values
 
 
-def fitting_memory(target: str, machine: Machine) -> dict[str, Any]:
-    """Return the values of `fitting` for a platform without load, which only the memory limits."""
-    return fitting(target, replace(machine, cores=math.inf))
+def values_for_parts_fitting_memory(target: str, machine: MachineResources) -> dict[str, Any]:
+    """Return the values of `values_for_fitting_parts` for a platform without load, which only the memory limits."""
+    return values_for_fitting_parts(target, replace(machine, cores=math.inf))
 
 
 def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
@@ -106,36 +106,40 @@ def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
     part = server.get("part", "")
     if server.get("onlyOn", target) != target:
         return f"{component} needs a local platform"
-    is_left_out = target in CORE and part in PARTS and not values.get(part, {}).get("enabled", True)
+    is_left_out = (
+        target in CORE_PLATFORM_SIZES and part in OPTIONAL_PARTS and not values.get(part, {}).get("enabled", True)
+    )
     if not is_left_out:
         return absent
-    parts_up_to_it = list(PARTS)[: list(PARTS).index(part) + 1]  # the parts before it get their cores first
-    needed = _needed(target, runs_program(values), parts_up_to_it)
+    parts_up_to_it = list(OPTIONAL_PARTS)[
+        : list(OPTIONAL_PARTS).index(part) + 1
+    ]  # the parts before it get their cores first
+    needed = _size_needed(target, runs_real_zitadel(values), parts_up_to_it)
     return f"{absent} ({part} needs {needed.cores:g} cores)"
 
 
-def too_small(machine: Machine, values: dict[str, Any]) -> str:
+def why_machine_is_too_small(machine: MachineResources, values: dict[str, Any]) -> str:
     """Return which limit would kill a local platform's servers at random, and the next step; empty if none would."""
-    if machine.memory_gib < (least := CORE["local"].memory_gib):
+    if machine.memory_gib < (least := CORE_PLATFORM_SIZES["local"].memory_gib):
         return (
             f"a local platform needs {least:g} GiB of memory, and {machine.memory_gib:.2f} are allowed here: "
             "raise the limit (a container: --memory)"
         )
-    parts = [f"{part}.enabled=false" for part in PARTS if values[part]["enabled"]]
-    needed = PROCESSES if parts else PROCESSES_OF_CORE
+    parts = [f"{part}.enabled=false" for part in OPTIONAL_PARTS if values[part]["enabled"]]
+    needed = PROCESSES_WITH_ALL_PARTS if parts else PROCESSES_WITHOUT_PARTS
     if machine.processes >= needed:
         return ""
-    fewer = f", or use --set {','.join(parts)}" if machine.processes >= PROCESSES_OF_CORE else ""
+    fewer = f", or use --set {','.join(parts)}" if machine.processes >= PROCESSES_WITHOUT_PARTS else ""
     return (
         f"this platform needs {needed} processes and threads, and {machine.processes:.0f} more are allowed here: "
         f"raise the limit (a container: --pids-limit; a user: ulimit -u){fewer}"
     )
 
 
-def summary(target: str, machine: Machine, values: dict[str, Any]) -> str:
+def describe_fit(target: str, machine: MachineResources, values: dict[str, Any]) -> str:
     """Return one line for the user: the size of the machine, and which parts are left out because they do not fit."""
-    fitting_parts = fitting(target, machine, runs_program(values))
-    missing = [part for part in PARTS if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
+    fitting_parts = values_for_fitting_parts(target, machine, runs_real_zitadel(values))
+    missing = [part for part in OPTIONAL_PARTS if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
     resources = (
         f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     )
@@ -149,10 +153,10 @@ def summary(target: str, machine: Machine, values: dict[str, Any]) -> str:
     return f"{resources}: without {', '.join(missing)}; --set {settings} adds them"
 
 
-def this_machine(root: Path = Path("/")) -> Machine:
+def this_machine(root: Path = Path("/")) -> MachineResources:
     """Return what this process may use now; `root` is where /proc and /sys lie."""
     if platform.system() != "Linux":
-        return _engines_machine()
+        return _container_engine_vm()
     memory = psutil.virtual_memory()
     total = float(memory.total)
     free = float(memory.available)
@@ -173,10 +177,10 @@ def this_machine(root: Path = Path("/")) -> Machine:
         for maximum in numbers_in(group / "pids.max"):
             processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
     cores = min(allowed_cores(root), real_cores(root))
-    return Machine(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
+    return MachineResources(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
 
 
-def scaled_to_speed(machine: Machine) -> Machine:
+def scaled_to_speed(machine: MachineResources) -> MachineResources:
     """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
     from chaosblink.judgement.checkers.slowness import SLOW  # the checkers are slow to import
 
@@ -184,15 +188,15 @@ def scaled_to_speed(machine: Machine) -> Machine:
     return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW else machine
 
 
-def _engines_machine() -> Machine:
+def _container_engine_vm() -> MachineResources:
     """Return the virtual machine in which Docker or Podman runs kind's nodes; this machine if neither answers."""
     for engine, fields in (("docker", "{{.NCPU}} {{.MemTotal}}"), ("podman", "{{.Host.CPUs}} {{.Host.MemTotal}}")):
         with suppress(OSError, ValueError, subprocess.SubprocessError):
             command = [engine, "info", "--format", fields]
             output = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
             threads, memory = map(int, output.split())
-            return Machine(min(threads, real_cores()), memory / GIB)
-    return Machine(real_cores(), psutil.virtual_memory().total / GIB)
+            return MachineResources(min(threads, real_cores()), memory / GIB)
+    return MachineResources(real_cores(), psutil.virtual_memory().total / GIB)
 
 
 def _statistic(file: Path, name: str) -> float:

@@ -11,21 +11,21 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from chaosblink.system.certificates import authority, issue_files, private_pem
 from chaosblink.system.state import write_private
 
-LIFETIME = datetime.timedelta(days=30)
+DEFAULT_LIFETIME = datetime.timedelta(days=30)
 """Long enough for any run, short enough that a forgotten platform's CA soon expires."""
-RENEWED = datetime.timedelta(hours=24)
+RENEWED_CERTIFICATE_LIFETIME = datetime.timedelta(hours=24)
 """Lifetime of a server's certificate if it is renewed."""
 
 
-class Authority:
+class CertificateAuthority:
     """A CA that signs the first certificates of a new platform's servers.
 
     With `renewed`, the servers' certificates are short-lived, and Vault issues the later ones with this CA's key.
     Otherwise the key is never stored.
     """
 
-    def __init__(self, platform: str, lifetime: datetime.timedelta = LIFETIME, renewed: bool = False) -> None:
-        self._lifetime = RENEWED if renewed else lifetime
+    def __init__(self, platform: str, lifetime: datetime.timedelta = DEFAULT_LIFETIME, renewed: bool = False) -> None:
+        self._lifetime = RENEWED_CERTIFICATE_LIFETIME if renewed else lifetime
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._certificate = authority(f"BlinkChaos CA of {platform}", self._key, lifetime)
 

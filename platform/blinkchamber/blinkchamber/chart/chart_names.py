@@ -17,32 +17,32 @@ from chaosblink.instances import PlatformError
 PLATFORM_NAMESPACES = ("blinkchamber", "database", "identity", "ingress", "mail")
 OPTIONAL_NAMESPACES = ("mail",)
 """Namespaces that may be missing if an earlier release deployed the platform."""
-STARTS_AS_ROOT = {"postfix": "mail"}
+NAMESPACES_ALLOWING_ROOT = {"postfix": "mail"}
 """Component -> the only namespace that allows root: Postfix starts its services as different users."""
 RELEASE = "blinkchamber"
-PART_OF = ("app.kubernetes.io/part-of", "blinkchamber-platform")
+PART_OF_LABEL = ("app.kubernetes.io/part-of", "blinkchamber-platform")
 """Label and value of all the platform's objects."""
-IDENTITY, INJECTOR = "zitadel", "vault-agent-injector"
+IDENTITY_DEPLOYMENT, INJECTOR_DEPLOYMENT = "zitadel", "vault-agent-injector"
 """Deployments that a run may scale: identity by one pod, the injector to zero and back."""
 APP_ROLE = "app-role"
 """The Vault role of identity's service account."""
 CONFORMANCE_ACCOUNT = "chaosblink-conformance"
 """The service account of a conformance run, which may run commands in pods."""
-STRANGER = "chaosblink-stranger"
+UNPRIVILEGED_TEST_POD = "chaosblink-stranger"
 """A pod in namespace `identity` during conformance runs, to which no NetworkPolicy gives special access."""
-SECRETS = "blinkchamber-secrets"
+PASSWORDS_SECRET = "blinkchamber-secrets"
 """The Secret with a namespace's passwords."""
-CA = "blinkchamber-ca"
+CA_CONFIG_MAP = "blinkchamber-ca"
 """The ConfigMap with the CA's certificate."""
-VALUES = "chaosblink-values"
+VALUES_CONFIG_MAP = "chaosblink-values"
 """The ConfigMap with the release's values."""
-VAULT_INIT = ("blinkchamber", "vault-init")
+VAULT_INIT_SECRET = ("blinkchamber", "vault-init")
 """Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
 NODE_DRIVER_VARIABLE = "CHAOSBLINK_NODE_DRIVER"
 """Variable in the suite's pods: address of the driver of node faults on the cluster's host; empty without one."""
-WHOLE_NODE = "node-"
+NODE_FAULT_PREFIX = "node-"
 """Prefix of the faults that hit a node with all its instances."""
-FROM_HOST = (WHOLE_NODE, "upgrade")
+HOST_FAULT_PREFIXES = (NODE_FAULT_PREFIX, "upgrade")
 """Prefixes of the faults that a driver on a kind cluster's host injects."""
 KIND_PREFIX = "kind-"
 """kind names the context of the cluster NAME `kind-NAME`."""
@@ -52,20 +52,20 @@ REDIS_HOST = "redis-master.database.svc.cluster.local"
 """The DNS names of the edge and of the first Redis master, which the edge proxies. Both resolve to every edge pod."""
 
 
-def is_kind(context: str) -> bool:
+def is_kind_context(context: str) -> bool:
     """Return whether the context is a kind cluster's; such clusters exist only for tests."""
     return context.startswith(KIND_PREFIX)
 
 
-def selects_kind(options: str) -> bool:
+def options_select_kind(options: str) -> bool:
     """Return whether command-line `options` such as `--target kind` or `--context kind-x` select a kind cluster."""
     word_after = dict(pairwise(options.split()))
-    return word_after.get("--target") == "kind" or is_kind(word_after.get("--context", ""))
+    return word_after.get("--target") == "kind" or is_kind_context(word_after.get("--context", ""))
 
 
-def cluster_of(context: str) -> str:
+def kind_cluster_name(context: str) -> str:
     """Return kind's name for a context's cluster; PlatformError for contexts of other clusters."""
-    if not is_kind(context):
+    if not is_kind_context(context):
         raise PlatformError(f"{context} is not the context of a kind cluster")
     return context.removeprefix(KIND_PREFIX)
 
@@ -79,4 +79,4 @@ def kind_cache() -> Path:
 def kind_images_file(context: str) -> Path | None:
     """Return the file with the tags of the images built here for kind; None if there is none."""
     file = kind_cache() / "images.env"
-    return file if is_kind(context) and file.exists() else None
+    return file if is_kind_context(context) and file.exists() else None

@@ -13,7 +13,7 @@ from chaosblink.instances import Service, Services
 from chaosblink.platforms import Target
 
 
-def services(target: Target) -> Services:
+def client_services(target: Target) -> Services:
     """Return a `Service` for each component: the edge's address for it, its settings, and its credential files.
 
     The settings are keys of a platform file. They say what the test clients may do on these servers, such as leave
@@ -34,15 +34,17 @@ def services(target: Target) -> Services:
         vault_settings["standby_reads"] = "yes"  # OpenBao's standbys answer reads themselves
     app_role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
-        "postgresql": Service(*entrance(target, "postgresql"), postgresql, files(**Postgresql.secrets)),
-        "vault": Service(*entrance(target, "vault"), vault_settings, ca | app_role),
-        "redis": Service(*entrance(target, "redis-master"), redis | hand_over, files(password="redis-password")),
+        "postgresql": Service(*edge_addresses_and_port(target, "postgresql"), postgresql, files(**Postgresql.secrets)),
+        "vault": Service(*edge_addresses_and_port(target, "vault"), vault_settings, ca | app_role),
+        "redis": Service(
+            *edge_addresses_and_port(target, "redis-master"), redis | hand_over, files(password="redis-password")
+        ),
         "sentinel": Service(files=files(**Redis.secrets) if sentinels_have_password(target.settings) else {}),
-        "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
+        "identity": Service(*edge_addresses_and_port(target, "identity"), {"host": identity.HOST}, ca),
     }
 
 
-def entrance(target: Target, name: str) -> tuple[str, int]:
+def edge_addresses_and_port(target: Target, name: str) -> tuple[str, int]:
     """Return all addresses of `endpoint(name)`, separated by commas as in libpq's `host`, and the port.
 
     Locally each edge instance has its own address, and a client tries the next if one refuses, as with several A

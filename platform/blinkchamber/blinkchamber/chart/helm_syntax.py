@@ -11,24 +11,24 @@ import yaml
 from chaosblink.system import yaml_files
 
 Values = dict[str, Any]
-NAME = r"(?:\\.|[^\\=\[,.])+"
+KEY_PART = r"(?:\\.|[^\\=\[,.])+"
 """One part of a key: `a` in `a.b[0]=1`. Here and below, a backslash escapes the next character."""
 INDEX = r"\[\+?[0-9]+\]"
-KEY = re.compile(rf"{NAME}(?:{INDEX})*(?:\.{NAME}(?:{INDEX})*)*", re.DOTALL)
+KEY = re.compile(rf"{KEY_PART}(?:{INDEX})*(?:\.{KEY_PART}(?:{INDEX})*)*", re.DOTALL)
 """Names with optional list indexes, joined by dots: `a.b[0].c`."""
 VALUE = re.compile(r"=(?:\{(?P<items>(?:\\.|[^\\}])*)\}|(?!\{)(?P<single>(?:\\.|[^\\,])*)\\?),?", re.DOTALL)
 """What follows a key, up to the next key: a list, `={x,y},` (group `items`), or one value, `=x,` (`single`)."""
 ITEM = re.compile(r"((?:\\.|[^\\,])*),", re.DOTALL)
 """One item of a list, with the comma after it."""
-WORDS = {"true": True, "false": False, "null": None}
-LAST_INDEX = 65536
+KEYWORD_VALUES = {"true": True, "false": False, "null": None}
+MAX_LIST_INDEX = 65536
 """Helm's limit, which keeps a typo from making a huge list."""
 
 
 def parse_set(expression: str, as_text: bool = False) -> Values:
     """Return the values of `a.b=1,c[0]=x,d={y,z}`; ValueError for anything else. `as_text` is for `--set-string`."""
     values: Values = {}
-    convert = _unescaped if as_text else _typed
+    convert = _unescape if as_text else _parse_scalar
     position = 0
     while position < len(expression):
         if not (key := KEY.match(expression, position)):
@@ -38,8 +38,8 @@ def parse_set(expression: str, as_text: bool = False) -> Values:
             raise ValueError("a list must end with }" if is_list else f'key "{key[0]}" has no value')
         # The key `a.b[0]` becomes the steps ["a", "b", 0].
         steps = [
-            int(index[1:-1]) if index else _unescaped(name)
-            for index, name in re.findall(rf"(?s)({INDEX})|({NAME})", key[0])
+            int(index[1:-1]) if index else _unescape(name)
+            for index, name in re.findall(rf"(?s)({INDEX})|({KEY_PART})", key[0])
         ]
         if value["items"] is None:
             _set_at(values, steps, convert(value["single"]))
@@ -59,8 +59,8 @@ def _set_at(node: Any, steps: list[int | str], value: Any) -> Any:
         node = {} if node is None else node
         node[step] = _set_at(node.get(step), rest, value)
     elif isinstance(step, int) and isinstance(node, list | None):
-        if step > LAST_INDEX:
-            raise ValueError(f"the index {step} is above {LAST_INDEX}")
+        if step > MAX_LIST_INDEX:
+            raise ValueError(f"the index {step} is above {MAX_LIST_INDEX}")
         node = node or []
         node.extend([None] * (step + 1 - len(node)))
         node[step] = _set_at(node[step], rest, value)
@@ -69,16 +69,16 @@ def _set_at(node: Any, steps: list[int | str], value: Any) -> Any:
     return node
 
 
-def _unescaped(text: str) -> str:
+def _unescape(text: str) -> str:
     return re.sub(r"(?s)\\(.)", r"\1", text)
 
 
-def _typed(escaped: str) -> Any:
+def _parse_scalar(escaped: str) -> Any:
     """Return a boolean, None, a whole number of 64 bits without a leading zero, or else the text."""
-    text = _unescaped(escaped)
+    text = _unescape(escaped)
     if re.fullmatch("0|(?!0)[-+]?[0-9]{1,30}", text) and -(2**63) <= int(text) < 2**63:
         return int(text)
-    return WORDS.get(text.lower(), text)
+    return KEYWORD_VALUES.get(text.lower(), text)
 
 
 def parse_file(text: str) -> Values:

@@ -20,13 +20,13 @@ FOR_IDENTITY = ("login-client-token", "user-password", "api-secret")
 
 
 def create(directory: Path, names: Iterable[str], generated_ids: bool = True) -> None:
-    """Generate the secrets of `fresh`, and write each to a file of its name."""
+    """Generate the secrets of `generate`, and write each to a file of its name."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    for name, content in fresh(names, generated_ids).items():
+    for name, content in generate(names, generated_ids).items():
         write_private(directory / name, content)
 
 
-def fresh(names: Iterable[str], generated_ids: bool) -> dict[str, bytes]:
+def generate(names: Iterable[str], generated_ids: bool) -> dict[str, bytes]:
     """Return a new password for each name, and the secrets of Vault and identity."""
     return {name: secrets.token_urlsafe(24).encode() for name in (*FOR_IDENTITY, *names)} | {
         "seal-key": secrets.token_bytes(32),  # for our imitation of a cloud KMS, with which Vault unseals itself
@@ -41,7 +41,7 @@ def _client_ids() -> dict[str, str]:
     return ids | {"login_client_id": "LOGIN"}
 
 
-def hand_out(names: tuple[str, ...], source: Path, directory: Path) -> None:
+def copy_to_instance(names: tuple[str, ...], source: Path, directory: Path) -> None:
     """Copy only the named secrets into an instance's directory."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for name in names:

@@ -1,9 +1,9 @@
 """The installers' side of ZITADEL's set-up, which creates the suite's applications and test users.
 
-The set-up is a program of its own (`MODULE`). The local and the cluster installer send it the same request, and turn
-its answer into the same secret files.
+The set-up is a program of its own (`SET_UP_MODULE`). The local and the cluster installer send it the same request, and
+turn its answer into the same secret files.
 
-The stand-in is our lighter imitation of ZITADEL; `runs_program` is true if the real one runs instead. `values` are
+The stand-in is our lighter imitation of ZITADEL; `runs_real_zitadel` is true if the real one runs instead. `values` are
 those of the Helm chart.
 """
 
@@ -13,15 +13,15 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from blinkchamber.components.identity import is_stand_in, runs_program
+from blinkchamber.components.identity import is_stand_in, runs_real_zitadel
 
-MODULE = "blinkchamber.clients.zitadel_setup"
+SET_UP_MODULE = "blinkchamber.clients.zitadel_setup"
 
 
-def needs_set_up(values: dict[str, Any]) -> bool:
+def identity_needs_set_up(values: dict[str, Any]) -> bool:
     """Return whether the set-up must run on a new platform: always for ZITADEL, and for a stand-in with random ids."""
     generates_ids = values["zitadel"].get("generatedIds") and values["vault"]["setup"]["enabled"]
-    return runs_program(values) or bool(is_stand_in(values) and generates_ids)
+    return runs_real_zitadel(values) or bool(is_stand_in(values) and generates_ids)
 
 
 def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
@@ -30,7 +30,7 @@ def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_t
     `secret` returns one of the platform's passwords by its name.
     """
     env = values["zitadel"]["env"]
-    only_for_zitadel = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
+    only_for_zitadel = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_real_zitadel(values) else {}
     return only_for_zitadel | {
         "users": max(1, int(env["SEED_USERS"])),
         "admin_token": admin_token,

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.programs import Program, cache_path
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import for_tools, of_caller
@@ -30,20 +30,20 @@ PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", 
 
 def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program that the values name, None for the stand-in; PlatformError if it cannot be used."""
-    if not runs_program(values):
+    if not runs_real_zitadel(values):
         return None
-    refuse_unfit(values)
+    refuse_values_unfit_for_zitadel(values)
     named = values["zitadel"]["program"]
-    return find(str(_fetched(progress)) if named == _RELEASE else named)
+    return find(str(_fetch_release(progress)) if named == _RELEASE else named)
 
 
 def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program for a container image, as `choose` does, but without running it: this may be a Mac."""
-    if not runs_program(values):
+    if not runs_real_zitadel(values):
         return None
-    refuse_unfit(values)
+    refuse_values_unfit_for_zitadel(values)
     if (named := values["zitadel"]["program"]) == _RELEASE:
-        return _fetched(progress)
+        return _fetch_release(progress)
     program = PROGRAM.locate(named)
     with (
         suppress(OSError, ValueError),
@@ -56,9 +56,9 @@ def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _
     raise PlatformError(f"{program} is not ZITADEL's program for Linux: {HOW_TO_GET}")
 
 
-def refuse_unfit(values: dict[str, Any]) -> None:
+def refuse_values_unfit_for_zitadel(values: dict[str, Any]) -> None:
     """Raise PlatformError for values with which ZITADEL itself cannot work."""
-    if not runs_program(values):
+    if not runs_real_zitadel(values):
         return
     if not values["zitadel"]["generatedIds"]:
         raise PlatformError("zitadel.program needs zitadel.generatedIds=true, because ZITADEL has no fixed client ids")
@@ -69,7 +69,7 @@ def find(path: str) -> Path:
     return PROGRAM.find(path)[0]
 
 
-def _fetched(progress: Callable[[str], None]) -> Path:
+def _fetch_release(progress: Callable[[str], None]) -> Path:
     """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
     program = cache_path("zitadel", "zitadel")
     problem = ""  # the script's last line that is not about progress

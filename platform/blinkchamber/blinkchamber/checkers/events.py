@@ -31,7 +31,7 @@ class _What(Wording):
     EVENTS_LATE = "{count} events {detail} {ms}: {ids}", "{count} events {detail} {ms}"
 
 
-class BothSides(NamedTuple):
+class QueueContents(NamedTuple):
     """One list: ids as the store holds them in its order, ids as they were delivered, and duplicates removed there."""
 
     queue: str
@@ -40,7 +40,7 @@ class BothSides(NamedTuple):
     removed: int
 
 
-def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
+def read_queues(recorded: Round) -> tuple[list[QueueContents], str]:
     """Return every list's two sides, and why they cannot be judged (empty if they can)."""
     if not recorded.event_reads and not (recorded.folder / EVENT_READS).exists():
         return [], f"{EVENT_READS} is missing"
@@ -56,7 +56,7 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
     sides = []
     for queue in QUEUES:
         store, consumer = reads["store", queue], reads["consumer", queue]
-        sides.append(BothSides(queue, written=store.ids, delivered=consumer.ids, removed=consumer.removed))
+        sides.append(QueueContents(queue, written=store.ids, delivered=consumer.ids, removed=consumer.removed))
     if not any(side.written for side in sides):
         return [], "no event was written in this round, so nothing is proven"
     return sides, ""
@@ -65,7 +65,7 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
 @checks(EVENT_READS, counts_losses=True)
 def events_delivered(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` events were written but not delivered, or delivered but never written."""
-    sides, why = both_sides(recorded)
+    sides, why = read_queues(recorded)
     if why:
         return unknown(why)
     facts = [
@@ -81,7 +81,7 @@ def events_delivered(recorded: Round, bound: float) -> Finding:
     return Finding("pass", count, f"every event was delivered: {written}")
 
 
-def _ids_by_mistake(side: BothSides) -> dict[str, list[str]]:
+def _ids_by_mistake(side: QueueContents) -> dict[str, list[str]]:
     written, delivered = set(side.written), set(side.delivered)
     lost = [event_id for event_id in side.written if event_id not in delivered]
     phantoms = [event_id for event_id in dict.fromkeys(side.delivered) if event_id not in written]
@@ -91,7 +91,7 @@ def _ids_by_mistake(side: BothSides) -> dict[str, list[str]]:
 @checks(EVENT_READS, wrong_data="events twice")
 def events_once(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` events were delivered more than once, over all lists."""
-    sides, why = both_sides(recorded)
+    sides, why = read_queues(recorded)
     if why:
         return unknown(why)
     counts = Counter(event_id for side in sides for event_id in side.delivered)
@@ -111,7 +111,7 @@ def events_in_order(recorded: Round, bound: float) -> Finding:
 
     Only the first delivery of an event counts: another checker counts the others.
     """
-    sides, why = both_sides(recorded)
+    sides, why = read_queues(recorded)
     if why:
         return unknown(why)
     if not any(side.delivered for side in sides):
@@ -136,9 +136,9 @@ def out_of_order(written: list[str], delivered: list[str]) -> list[str]:
     return late
 
 
-PATH = "eventrelay/persistent"
+EVENT_CLIENT = "eventrelay/persistent"
 """The history's name for the client that causes events and waits for their delivery."""
-LATE = "delivery:"
+UNDELIVERED_REASON_PREFIX = "delivery:"
 """Reasons of operations whose event was written and not seen delivered within the deadline."""
 
 
@@ -152,21 +152,21 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     allowed = configured_ms(recorded) if bound is None else bound
     if allowed is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")
-    operations = recorded.on(PATH)
-    undelivered = [op for op in operations if op.outcome != "ok" and op.reason.startswith(LATE)]
+    operations = recorded.on(EVENT_CLIENT)
+    undelivered = [op for op in operations if op.outcome != "ok" and op.reason.startswith(UNDELIVERED_REASON_PREFIX)]
     if undelivered:
         longest = max(_delay_ms(op, recorded.hit_at) for op in undelivered)
-        fact = _late(undelivered, "had not arrived after", longest)
+        fact = _late_events_fact(undelivered, "had not arrived after", longest)
         return Finding.of("fail" if longest > allowed else "unknown", longest, fact)
     arrived = [op for op in operations if op.outcome == "ok"]
     longest = max((_delay_ms(op, recorded.hit_at) for op in arrived), default=0.0)
     if longest > allowed:
         slow = [op for op in arrived if _delay_ms(op, recorded.hit_at) > allowed]
-        return Finding.of("fail", longest, _late(slow, "took more than", allowed))
+        return Finding.of("fail", longest, _late_events_fact(slow, "took more than", allowed))
     missing = [op for op in operations if op.outcome != "ok"]
     if missing:
         return unknown(f"{len(missing)} events may not have been triggered: {names([op.reason for op in missing])}")
-    if too_few_operations := too_thin(recorded, PATH, _recovered(arrived, recorded.hit_at)):
+    if too_few_operations := too_thin(recorded, EVENT_CLIENT, _first_arrival_after_fault(arrived, recorded.hit_at)):
         return unknown(too_few_operations)
     median = sorted(_delay_ms(op, recorded.hit_at) for op in arrived)[len(arrived) // 2]
     return Finding(
@@ -174,7 +174,7 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     )
 
 
-def _recovered(arrived: list[Operation], t0: int) -> int | None:
+def _first_arrival_after_fault(arrived: list[Operation], t0: int) -> int | None:
     """Return when (ns) events arrive again: the first arrival of one that was caused after the fault."""
     return min((op.end for op in arrived if op.start > t0), default=None)
 
@@ -185,5 +185,5 @@ def _delay_ms(op: Operation, t0: int) -> float:
     return milliseconds(op.end - (t0 if in_flight else op.start))
 
 
-def _late(events: list[Operation], how: str, ms: float) -> Fact:
+def _late_events_fact(events: list[Operation], how: str, ms: float) -> Fact:
     return Fact(_What.EVENTS_LATE, count=len(events), ms=ms, ids=[op.id for op in events], detail=how)

@@ -8,14 +8,14 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem
 
-from blinkchamber.local.target import read_record, standing
+from blinkchamber.local.target import local_platform_names, read_record
 from chaosblink.cli.completion import completions_among
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 
 
 def platforms(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return the names of the local platforms."""
-    running_platforms = standing()
+    running_platforms = local_platform_names()
     return completions_among(running_platforms, begun)
 
 
@@ -33,5 +33,5 @@ def values(_context: click.Context, _parameter: click.Parameter, begun: str) -> 
     from blinkchamber.chart import chart_values
 
     before, comma, key = begun.rpartition(",")
-    known = [f"{name}={default}" for name, default in chart_values.defaults().items()]
+    known = [f"{name}={default}" for name, default in chart_values.defaults_by_dotted_key().items()]
     return completions_among([f"{before}{comma}{each}" for each in known if each.startswith(key)], begun)

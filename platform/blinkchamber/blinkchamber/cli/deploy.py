@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.chart.chart_names import KIND_PREFIX, cluster_of, is_kind, kind_images_file
+from blinkchamber.chart.chart_names import KIND_PREFIX, is_kind_context, kind_cluster_name, kind_images_file
 from blinkchamber.cli.options import values_options
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import OneLineErrorGroup
@@ -35,7 +35,7 @@ def _context(_command: click.Context, _option: click.Parameter, given: str | Non
 
     if given is not None:
         return given
-    name = os.environ.get("CHAOSBLINK_PLATFORM") or cluster_of(DEFAULT_CONTEXT)
+    name = os.environ.get("CHAOSBLINK_PLATFORM") or kind_cluster_name(DEFAULT_CONTEXT)
     try:
         kind_cluster_owner(name)  # raises if a cluster of this name exists, but is not ours
     except PlatformError as error:
@@ -77,10 +77,10 @@ def install(
 ) -> None:
     """Install the platform and wait until every pod is ready."""
     from blinkchamber.cluster import upstream as products
-    from blinkchamber.cluster.release import Release, values
+    from blinkchamber.cluster.release import Release, values_for_release
 
     say = progress_printer()
-    chosen = values(context, overrides, images or kind_images_file(context))
+    chosen = values_for_release(context, overrides, images or kind_images_file(context))
     release = Release(context, say)
     if upstream:
         products.install_all(release, chosen, allow_chaos, within, say)
@@ -95,9 +95,9 @@ def install(
 @values_options
 def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, within: int) -> None:
     """Change values or images; all values given before stay, and so do TLS and the kinds of passwords."""
-    from blinkchamber.cluster.release import Release, values
+    from blinkchamber.cluster.release import Release, values_for_release
 
-    chosen = values(context, overrides, images or kind_images_file(context), upgrade=True)
+    chosen = values_for_release(context, overrides, images or kind_images_file(context), upgrade=True)
     Release(context, progress_printer()).upgrade(chosen, within)
 
 
@@ -110,22 +110,24 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
 
     A part stays if the given values enable it. No other value is changed, and all volumes are kept.
     """
-    from blinkchamber.chart.capacity import PARTS, size_with_all_parts, this_machine
-    from blinkchamber.chart.chart_values import complete
-    from blinkchamber.cluster.release import KIND, Release, values
-    from blinkchamber.components.identity import runs_program
+    from blinkchamber.chart.capacity import OPTIONAL_PARTS, size_with_all_parts, this_machine
+    from blinkchamber.chart.chart_values import with_chart_defaults
+    from blinkchamber.cluster.release import KIND, Release, values_for_release
+    from blinkchamber.components.identity import runs_real_zitadel
 
-    if not is_kind(context):
+    if not is_kind_context(context):
         raise PlatformError(f"{context} is not a kind cluster; remove a part with: upgrade --set PART.enabled=false")
     say = progress_printer()
     release = Release(context, say)
-    deployed = complete(release.chosen_values())
-    wanted = complete(values(context, overrides, None))  # a new installation gets only the parts that fit
-    surplus = [part for part in PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
+    deployed = with_chart_defaults(release.chosen_values())
+    wanted = with_chart_defaults(
+        values_for_release(context, overrides, None)
+    )  # a new installation gets only the parts that fit
+    surplus = [part for part in OPTIONAL_PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
     if not surplus:
         say("every deployed part stays")
         return
-    needed = size_with_all_parts(KIND, runs_program(deployed))
+    needed = size_with_all_parts(KIND, runs_real_zitadel(deployed))
     say(
         f"removing {', '.join(surplus)} for the timed rounds: "
         f"the complete stack needs {needed.cores:g} cores under load, and this machine has {this_machine().cores:g}"
@@ -162,9 +164,9 @@ def uninstall(context: str, purge: bool) -> None:
 @context_option
 def secrets(context: str) -> None:
     """Create missing namespaces, secrets and certificates, including those of the mail servers."""
-    from blinkchamber.cluster.release import Release, values
+    from blinkchamber.cluster.release import Release, values_for_release
 
-    Release(context, progress_printer()).prepare(values(context, (), None))
+    Release(context, progress_printer()).prepare(values_for_release(context, (), None))
 
 
 @main.command()

@@ -25,7 +25,7 @@ from blinkchamber.chart import capacity, vault_download, vault_program
 from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
-from blinkchamber.local.target import read_record, standing
+from blinkchamber.local.target import local_platform_names, read_record
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 from chaosblink.system.environment import for_tools
 from chaosblink.system.limits import allowed_cores
@@ -38,9 +38,12 @@ PURPOSES = {
     PARTITIONS: "faults on the network between instances",
     KIND: "chaosblink up --target kind, with or without an image registry",
 }
-MEMORY_GIB = {LOCAL: capacity.CORE["local"].memory_gib, KIND: capacity.CORE["kind"].memory_gib}
-DISK_GIB = {LOCAL: 1.0, KIND: 15.0}
-FILES = 4096
+MIN_MEMORY_GIB = {
+    LOCAL: capacity.CORE_PLATFORM_SIZES["local"].memory_gib,
+    KIND: capacity.CORE_PLATFORM_SIZES["kind"].memory_gib,
+}
+MIN_DISK_GIB = {LOCAL: 1.0, KIND: 15.0}
+MIN_OPEN_FILES = 4096
 """supervisord's `minfds` (platform/local/supervisord.conf.j2)."""
 
 
@@ -55,7 +58,7 @@ class Check:
     remedy: str = ""
 
 
-def examine() -> list[Check]:
+def run_checks() -> list[Check]:
     """Return all checks in the order in which a person would make them; none changes the machine."""
     try:
         preflight.check_system()
@@ -71,14 +74,14 @@ def examine() -> list[Check]:
     ]
 
 
-def possible(checks: list[Check]) -> dict[str, list[str]]:
+def missing_by_purpose(checks: list[Check]) -> dict[str, list[str]]:
     """Return what each purpose lacks here; an empty list means that it can be run."""
     return {purpose: [c.name for c in checks if not c.ok and purpose in c.needed_for] for purpose in PURPOSES}
 
 
 def as_data(checks: list[Check]) -> dict[str, Any]:
     """Return the results for other programs: `can` by purpose, `missing` by purpose, and every check."""
-    missing = possible(checks)
+    missing = missing_by_purpose(checks)
     return {
         "can": {purpose: not names for purpose, names in missing.items()},
         "missing": missing,
@@ -95,19 +98,19 @@ def render(checks: list[Check]) -> str:
     for heading in ("", "what", "found", "needed for"):
         table.add_column(heading, overflow="fold")
     for check in checks:
-        mark = _mark(check)
+        mark = _status_label(check)
         remedy = f"\n[yellow]{check.remedy}[/]" if check.remedy and not check.ok else ""
         table.add_row(mark, check.name, f"{check.found}{remedy}", ", ".join(check.needed_for))
     console = Console(file=sys.stdout, width=None if sys.stdout.isatty() else 140, highlight=False)
     with console.capture() as capture:
         console.print(table)
-        for purpose, names in possible(checks).items():
+        for purpose, names in missing_by_purpose(checks).items():
             verdict = f"[red]cannot run here[/]: {', '.join(names)}" if names else "[green]can run here[/]"
             console.print(f"{purpose} ({PURPOSES[purpose]}): {verdict}")
     return capture.get()
 
 
-def _mark(check: Check) -> str:
+def _status_label(check: Check) -> str:
     if check.ok:
         return "[green]ok[/]"
     return "[red]no[/]" if check.needed_for else "[yellow]note[/]"
@@ -128,32 +131,32 @@ def _machine_checks() -> list[Check]:
         Check("two cores", cores >= 2, counted, (LOCAL, KIND), "clients and servers share them: add cores"),
         *[
             Check(f"{need:g} GiB of memory for a {purpose}", free >= need, f"{free:.1f} GiB available", (purpose,))
-            for purpose, need in MEMORY_GIB.items()
+            for purpose, need in MIN_MEMORY_GIB.items()
         ],
         *[
             Check(f"{need:g} GiB of disk for a {purpose}", disk >= need, f"{disk:.0f} GiB free at {root}", (purpose,))
-            for purpose, need in DISK_GIB.items()
+            for purpose, need in MIN_DISK_GIB.items()
         ],
         *[_parts_check(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
         Check(
-            f"{capacity.PROCESSES} processes",
-            machine.processes >= capacity.PROCESSES,
+            f"{capacity.PROCESSES_WITH_ALL_PARTS} processes",
+            machine.processes >= capacity.PROCESSES_WITH_ALL_PARTS,
             "no limit" if math.isinf(machine.processes) else f"{machine.processes:.0f} more are allowed",
             (LOCAL,),
             "a container: --pids-limit; a user: ulimit -u",
         ),
-        Check("open files", files == resource.RLIM_INFINITY or files >= FILES, f"limit {files}", (LOCAL,)),
+        Check("open files", files == resource.RLIM_INFINITY or files >= MIN_OPEN_FILES, f"limit {files}", (LOCAL,)),
         Check(
             "a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", remedy="timings are unreliable now"
         ),
     ]
 
 
-def _parts_check(purpose: str, target: str, machine: capacity.Machine) -> Check:
+def _parts_check(purpose: str, target: str, machine: capacity.MachineResources) -> Check:
     """Say which parts of a platform are left out here by default."""
-    chosen = capacity.fitting(target, machine)
+    chosen = capacity.values_for_fitting_parts(target, machine)
     size = capacity.size_with_all_parts(target)
-    found = capacity.summary(target, machine, chosen)
+    found = capacity.describe_fit(target, machine, chosen)
     name = f"every part of a {purpose} ({size.cores:g} cores, {size.memory_gib:g} GiB)"
     return Check(name, all(part["enabled"] for part in chosen.values()), found)
 
@@ -162,7 +165,7 @@ def _privilege_checks() -> list[Check]:
     """Check for the rights that partitions need: a network namespace for each server, joined by a filtering bridge."""
     root = os.geteuid() == 0
     possible = network.namespaces_possible()
-    refusal = network.refusal() if root else "only root can make one"
+    refusal = network.why_no_namespaces() if root else "only root can make one"
     namespaces = "made one" if possible else "unshare --net was refused"
     bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
     remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
@@ -175,21 +178,21 @@ def _privilege_checks() -> list[Check]:
         Check("a bridge that drops frames", not refusal, bridge, (PARTITIONS,), remedy),
         *(
             Check(name, not why, why or "fine", (LOCAL,))
-            for name, why in preflight.obstacles(DEFAULT_NAME, not refusal).items()
+            for name, why in preflight.obstacles_by_requirement(DEFAULT_NAME, not refusal).items()
         ),
     ]
 
 
-FLAGS = {"haproxy": "-v", "ip": "-V"}
+VERSION_FLAGS = {"haproxy": "-v", "ip": "-V"}
 """Options that print a program's version, if not `--version`."""
 
 
 def _program_checks() -> list[Check]:
     checks = []
-    for name, package in preflight.PACKAGES.items():
+    for name, package in preflight.PACKAGE_BY_PROGRAM.items():
         place = _which(name)
-        found = _version(place, FLAGS.get(name, "--version")) if place else "not installed"
-        needed = PARTITIONS if name in preflight.FOR_NAMESPACES else LOCAL
+        found = _version(place, VERSION_FLAGS.get(name, "--version")) if place else "not installed"
+        needed = PARTITIONS if name in preflight.NAMESPACE_PROGRAMS else LOCAL
         remedy = f"package {package}: {preflight.how_to_install()}"
         checks.append(Check(name, bool(place), found, (needed,), remedy))
     servers = pg_bin()
@@ -199,7 +202,7 @@ def _program_checks() -> list[Check]:
     missing = " ".join(preflight.missing_packages(namespaces=False))
     checks.append(Check("packages of all parts", not missing, f"missing: {missing or 'none'}", remedy=remedy))
     try:
-        bao = _version(str(preflight.bao()), "version")
+        bao = _version(str(preflight.openbao_path()), "version")
         return [*checks, Check("OpenBao", bool(bao), bao or "it does not run", (LOCAL,))]
     except PlatformError as error:
         return [*checks, Check("OpenBao", False, str(error), (LOCAL,))]
@@ -219,7 +222,7 @@ def _vault_checks() -> list[Check]:
 def _platform_checks() -> list[Check]:
     found = [
         f"{layout.name} ({phase}) with {'HashiCorp Vault' if is_hashicorp(layout.values) else 'OpenBao'}"
-        for layout, phase in map(read_record, standing())
+        for layout, phase in map(read_record, local_platform_names())
     ]
     busy = "they compete for processor time: `chaosblink down --name NAME`"
     return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", remedy=busy)]
@@ -233,7 +236,7 @@ def _engine_check() -> Check:
     """
     builds_its_own = os.geteuid() == 0 and shutil.which("apt-get")
     for name in ("docker",) if builds_its_own else ("docker", "podman"):
-        if _output(name, "info") is not None:
+        if _output_or_none(name, "info") is not None:
             return Check("container engine", True, f"{name} answers", (KIND,))
     remedy = "install and start Docker or Podman; Docker also needs this user in the group docker"
     return Check("container engine", False, "none answers", (KIND,), remedy)
@@ -262,7 +265,7 @@ def _kind_checks() -> list[Check]:
 def _kind_packages_check(has_engine: bool) -> Check:
     lines = [] if has_engine else (PLATFORM / "kind" / "packages.txt").read_text().splitlines()
     packages = [name for line in lines for name in line.partition("#")[0].split()]
-    missing = " ".join(name for name in packages if _output("dpkg-query", "-W", name) is None)
+    missing = " ".join(name for name in packages if _output_or_none("dpkg-query", "-W", name) is None)
     installed = f"missing: {missing}" if missing else "all installed"
     found = "not needed" if has_engine else installed
     name = "packages for a cluster without an image registry"
@@ -283,11 +286,11 @@ def _which(program: str) -> str:
 
 def _version(*command: str) -> str:
     """Return the first line of a program's version text; empty if it does not run."""
-    lines = (_output(*command) or "").splitlines()
+    lines = (_output_or_none(*command) or "").splitlines()
     return next((line.strip()[:80] for line in lines if line.strip()), "")
 
 
-def _output(*command: str) -> str | None:
+def _output_or_none(*command: str) -> str | None:
     """Return what a program printed; None when it does not run or fails."""
     try:
         done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, check=False, timeout=10)
@@ -303,6 +306,6 @@ def examine_machine(as_json: bool) -> None:
 
     Exit code 0 when a local platform can be brought up, else 1.
     """
-    checks = examine()
+    checks = run_checks()
     click.echo(json.dumps(as_data(checks), indent=1) if as_json else render(checks))
-    sys.exit(1 if possible(checks)[LOCAL] else 0)
+    sys.exit(1 if missing_by_purpose(checks)[LOCAL] else 0)

@@ -21,14 +21,19 @@ from typing import Any
 import click
 
 from blinkchamber.cli import own_chart, suite_commands
-from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
+from blinkchamber.cli.options import (
+    BLINKCHAMBER_TARGETS,
+    delegate_to_cluster_and_exit,
+    platform_options,
+    values_options,
+)
 from blinkchamber.cli.platform_commands import watch_live
-from blinkchamber.local.target import standing
+from blinkchamber.local.target import local_platform_names
 from chaosblink.cli import cluster_commands, conformance_command, run_commands, watch_command
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import TARGET_VARIABLE, PlatformError, open_target
 
-SUBJECTS = {
+RUN_OPTIONS_BY_HEADING = {
     "Common options": ("--keep",),
     "Which platform": ("--target",),
     "Suites in the same report": ("--conformance", "--include"),
@@ -60,13 +65,13 @@ def _invoke_engine(command: click.Command, **options: Any) -> None:
     click.get_current_context().invoke(command, **options)
 
 
-def _target() -> str:
+def _target_option_value() -> str:
     """Return the value of --target, which the option has put into the environment."""
     return os.environ.get(TARGET_VARIABLE, "local")
 
 
-@_extends(run_commands.run, subjects=SUBJECTS)
-@name_option
+@_extends(run_commands.run, subjects=RUN_OPTIONS_BY_HEADING)
+@platform_options
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
 @click.option(
     "--conformance/--no-conformance",
@@ -96,7 +101,7 @@ def run(
     """
     if choices["file"] and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
-    is_blinkchamber = not choices["file"] and _target() in PLACES
+    is_blinkchamber = not choices["file"] and _target_option_value() in BLINKCHAMBER_TARGETS
     if not is_blinkchamber:
         if conformance or include:
             raise PlatformError("--conformance and --include add BlinkChamber's suites: leave them out")
@@ -109,17 +114,17 @@ def run(
     from blinkchamber.runs.run import run as run_chaos
 
     options, earlier_run = run_commands.read_choices(choices)
-    if (options.variables or options.var_files) and _target() != "local":
+    if (options.variables or options.var_files) and _target_option_value() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
     report_progress = progress_printer()
-    conformance_step = after_faults.step(choices["name"], options, conformance, report_progress)
+    conformance_step = after_faults.conformance_step_or_none(choices["name"], options, conformance, report_progress)
     sys.exit(
         run_chaos(choices["name"], options, keep, overrides, report_progress, earlier_run, conformance_step, include)
     )
 
 
 @_extends(watch_command.watch, context_settings=watch_command.watch.context_settings)
-@name_option
+@platform_options
 @click.option("--seconds", type=Duration(0.001), help="Without a command: stop after this time (30, 90s, 2m).")
 def watch(seconds: float | None, **choices: Any) -> None:
     """Without --platform, it uses the running BlinkChamber. If there is no command either, it shows roles and login
@@ -135,10 +140,10 @@ def watch(seconds: float | None, **choices: Any) -> None:
 
 
 @_extends(run_commands.rollback)
-@name_option
+@platform_options
 def rollback(name: str, file: Path | None) -> None:
-    if not file and _target() in PLACES:
-        or_in_cluster(name, "rollback")  # does not return if the platform is in a cluster
+    if not file and _target_option_value() in BLINKCHAMBER_TARGETS:
+        delegate_to_cluster_and_exit(name, "rollback")  # does not return if the platform is in a cluster
     _invoke_engine(run_commands.rollback, name=name, file=file)
 
 
@@ -154,13 +159,13 @@ def report(run: Path, **options: Any) -> None:
 
 
 @_extends(cluster_commands.describe)
-@name_option
+@platform_options
 @click.option("--own", is_flag=True, help="Print the description of the BlinkChamber there [default for a local one].")
 def describe(name: str, own: bool, **options: Any) -> None:
     from blinkchamber.chart import as_platform_file
 
     # Without any option, a running local BlinkChamber is the obvious thing to describe.
-    if own or (_target() == "local" and not any(options.values()) and name in standing()):
+    if own or (_target_option_value() == "local" and not any(options.values()) and name in local_platform_names()):
         click.echo(as_platform_file.platform_file_of(open_target(name)))
     else:
         _invoke_engine(cluster_commands.describe, name=name, **options)
@@ -199,13 +204,13 @@ def _both_conformances(
 
 
 @_extends(cluster_commands.check)
-@name_option
+@platform_options
 def check(**options: Any) -> None:
     _invoke_engine(cluster_commands.check, **options)
 
 
 @_extends(cluster_commands.allow)
-@name_option
+@platform_options
 @_image_option
 @click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
 def allow(name: str, image: str, nightly: str, **options: Any) -> None:
@@ -221,11 +226,11 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
         raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
     api = connect(name)
     image = image or values.suite_image(values.read_deployed(api))
-    release_suite.allow(api, image, release_suite.command_options(name), nightly, progress_printer())
+    release_suite.allow_chaos(api, image, release_suite.cluster_selection_options(name), nightly, progress_printer())
 
 
 @_extends(cluster_commands.disallow)
-@name_option
+@platform_options
 def disallow(name: str) -> None:
     """It also revokes the tokens that `set-up` has created in ZITADEL and Vault."""
     from blinkchamber.cluster import release_suite
@@ -236,13 +241,13 @@ def disallow(name: str) -> None:
     api = connect(name)
     try:
         described_rights.revoke(api)
-        release_suite.disallow(api, progress_printer())
+        release_suite.disallow_chaos(api, progress_printer())
     finally:  # last, because ZITADEL or Vault may be unreachable until the faults are undone
         tokens.revoke(api, progress_printer())
 
 
 @_extends(cluster_commands.fetch)
-@name_option
+@platform_options
 @_image_option
 def fetch(name: str, image: str) -> None:
     from blinkchamber.cluster import values

@@ -16,11 +16,11 @@ from blinkchamber.cli import completion
 from chaosblink.cli.options import context_option, export_option_as
 from chaosblink.platforms import DEFAULT_NAME, TARGET_VARIABLE, PlatformError
 
-PLACES = ("local", "kind", "kubernetes")
+BLINKCHAMBER_TARGETS = ("local", "kind", "kubernetes")
 """Where a BlinkChamber can run."""
 _target_option = click.option(
     "--target",
-    type=click.Choice(PLACES),
+    type=click.Choice(BLINKCHAMBER_TARGETS),
     expose_value=False,
     is_eager=True,
     callback=export_option_as(TARGET_VARIABLE),
@@ -37,7 +37,7 @@ _name_option = click.option(
 instance_argument = click.argument("instance", shell_complete=completion.instances)
 
 
-def name_option(command: Callable[..., Any]) -> Callable[..., Any]:
+def platform_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that select the platform and its place."""
     return _name_option(_target_option(context_option(command)))
 
@@ -97,9 +97,9 @@ def _overrides(
     local = os.environ.get(TARGET_VARIABLE, "local") == "local"
     # Refuse a webhook at `localhost` unless the Alertmanager shares this machine's network. Only root can give a
     # local server a network namespace of its own.
-    host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))
-    if chart_values.is_own_host(host) and (not local or (os.geteuid() == 0 and own_network)):
-        instead = f"http://{network.next_host()}:PORT/" if local else "that of a Service"
+    host = chart_values.webhook_host(load_values(overrides) if local else chart_values.with_chart_defaults(chosen))
+    if chart_values.is_localhost(host) and (not local or (os.geteuid() == 0 and own_network)):
+        instead = f"http://{network.next_host_address()}:PORT/" if local else "that of a Service"
         raise PlatformError(
             f"ALERT_WEBHOOK: the Alertmanager has a network of its own, in which {host} is the Alertmanager; "
             f"let your program listen on every address, and use {instead}"
@@ -107,7 +107,7 @@ def _overrides(
     return overrides
 
 
-def or_in_cluster(name: str, *arguments: str) -> None:
+def delegate_to_cluster_and_exit(name: str, *arguments: str) -> None:
     """If the platform is in a cluster, run the same command there and exit with its exit code."""
     from blinkchamber.lifecycle import cluster_life
 

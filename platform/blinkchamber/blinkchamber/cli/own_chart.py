@@ -62,7 +62,7 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
 def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
     """Test the chart and return the exit code. `chart_choices` has the values of `FLAGS`, and `choices` all others."""
     from blinkchamber.own_chart.planning import InstallRequest
-    from blinkchamber.own_chart.run import run
+    from blinkchamber.own_chart.run import install_and_test
     from chaosblink.conformance.charts.renderer import Chart
 
     if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands.was_typed(name)]:
@@ -81,4 +81,4 @@ def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
         chart, chart_choices["manifest"], before_install, after_vault, chart_choices["image"], platform_file
     )
     options, earlier_run = run_commands.read_choices(choices)
-    return run(request, options, earlier_run, choices["keep"], progress_printer())
+    return install_and_test(request, options, earlier_run, choices["keep"], progress_printer())

@@ -1,7 +1,7 @@
 """Commands on a platform: bring it up, inspect it, stop and start servers, remove it.
 
 A platform is a BlinkChamber, made of local processes or installed in a cluster, and an instance is one of its
-servers. `or_in_cluster` runs the same command in a pod and exits, if the platform is in a cluster.
+servers. `delegate_to_cluster_and_exit` runs the same command in a pod and exits, if the platform is in a cluster.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ import sys
 import click
 
 from blinkchamber import creator
-from blinkchamber.cli.options import instance_argument, name_option, or_in_cluster, values_options
+from blinkchamber.cli.options import delegate_to_cluster_and_exit, instance_argument, platform_options, values_options
 from blinkchamber.cli.programs import exit_code_of
-from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held, state_of
+from blinkchamber.local.target import LocalTarget, changeable_state_folder, platform_state_folder, refuse_while_held
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
@@ -26,7 +26,7 @@ from chaosblink.system.locations import PLATFORM
 
 
 @click.command()
-@name_option
+@platform_options
 @click.option(
     "--network",
     type=click.Choice(["auto", "namespaces", "loopback"]),
@@ -45,13 +45,16 @@ def up(
     name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False, all_parts: bool = False
 ) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
-    from blinkchamber.chart.capacity import fitting_memory, this_machine
+    from blinkchamber.chart.capacity import this_machine, values_for_parts_fitting_memory
     from blinkchamber.lifecycle import cluster_life
     from blinkchamber.lifecycle.platform_life import bring_up
 
     cluster = cluster_life.selected_cluster(name)
     if all_parts:
-        overrides = (json.dumps(fitting_memory("kind" if cluster else "local", this_machine())), *overrides)
+        overrides = (
+            json.dumps(values_for_parts_fitting_memory("kind" if cluster else "local", this_machine())),
+            *overrides,
+        )
     if cluster:
         say = progress_printer()
         if replace_unreachable:
@@ -62,7 +65,7 @@ def up(
 
 
 @click.command()
-@name_option
+@platform_options
 @click.option("--json", "as_json", is_flag=True, help="Print JSON for other programs.")
 @click.option("--within", default=0, type=Duration(), help="Wait this long (30, 90s, 2m) for full redundancy.")
 def status(name: str, as_json: bool, within: float) -> None:
@@ -72,7 +75,7 @@ def status(name: str, as_json: bool, within: float) -> None:
     """
     from blinkchamber.lifecycle.status import render_status, survey
 
-    or_in_cluster(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
+    delegate_to_cluster_and_exit(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
     say = (lambda _: None) if as_json else progress_printer()
     rows, gaps = survey(open_target(name), within, say)
     click.echo(
@@ -82,7 +85,7 @@ def status(name: str, as_json: bool, within: float) -> None:
 
 
 @click.command(name="watch")
-@name_option
+@platform_options
 @click.option("--seconds", default=None, type=Duration(0.001), help="Stop after this time (30, 90s, 2m).")
 def watch_live(name: str, seconds: float | None) -> None:
     """Show roles and login success live until Ctrl-C: a table on a terminal, a line per change in a pipe."""
@@ -94,7 +97,7 @@ def watch_live(name: str, seconds: float | None) -> None:
 
 
 @click.command()
-@name_option
+@platform_options
 def down(name: str) -> None:
     """Remove the platform with its processes, network and state, even if it is half dead."""
     from blinkchamber.lifecycle import cluster_life
@@ -102,47 +105,47 @@ def down(name: str) -> None:
 
     cluster = cluster_life.selected_cluster(name)
     this_job = creator.current()  # set only in CI, where a job must not remove another job's platform
-    created_by = creator.recorded_in(cluster.state if cluster else state_of(name))
+    created_by = creator.recorded_in(cluster.state if cluster else platform_state_folder(name))
     if this_job and this_job != created_by:
         click.echo(f"nothing is removed, because this job has created no platform {name}")
         return
     if cluster:
         cluster.down()
     else:
-        refuse_while_held(own_state(name))  # a run may be using it
+        refuse_while_held(changeable_state_folder(name))  # a run may be using it
         remove(name)
     click.echo(f"platform {name} removed")
 
 
 @click.command()
-@name_option
+@platform_options
 @instance_argument
 @click.option("--lines", default=50, type=click.IntRange(0), show_default=True, help="Number of lines; 0 for all.")
 def logs(name: str, instance: str, lines: int) -> None:
     """Print an instance's last log lines."""
     target = open_target(name)
-    click.echo("\n".join(target.log(_instance(target, instance)).splitlines()[-lines:]))
+    click.echo("\n".join(target.log(_instance_named(target, instance)).splitlines()[-lines:]))
 
 
 @click.command()
-@name_option
+@platform_options
 @instance_argument
 def stop(name: str, instance: str) -> None:
     """Shut one instance down and keep it down until `start`."""
-    target = _local(name, f"{instance} cannot be kept down alone: scale its workload instead")
-    target.stop(_instance(target, instance))
+    target = _open_local_target(name, f"{instance} cannot be kept down alone: scale its workload instead")
+    target.stop(_instance_named(target, instance))
 
 
 @click.command()
-@name_option
+@platform_options
 @instance_argument
 def start(name: str, instance: str) -> None:
     """Start a stopped instance."""
-    target = _local(name, f"in a cluster, only the kubelet can start {instance}")
-    target.start(_instance(target, instance))
+    target = _open_local_target(name, f"in a cluster, only the kubelet can start {instance}")
+    target.start(_instance_named(target, instance))
 
 
-class Wrapper(click.Command):
+class CommandWrapper(click.Command):
     """A command that runs another one: all options after the other command's name belong to that."""
 
     def parse_args(self, context: click.Context, words: list[str]) -> list[str]:
@@ -166,8 +169,8 @@ class Wrapper(click.Command):
         return super().parse_args(context, [*own_options, "--", *instance, *rest] if instance else own_options)
 
 
-@click.command(name="exec", cls=Wrapper)
-@name_option
+@click.command(name="exec", cls=CommandWrapper)
+@platform_options
 @instance_argument
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
@@ -175,8 +178,10 @@ def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
 
     `vault`, `psql` and `redis-cli` connect to the instance's own server and log in.
     """
-    target = _local(name, f"in a cluster, use kubectl: kubectl exec -n NAMESPACE {instance} -- {shlex.join(command)}")
-    server = _instance(target, instance)
+    target = _open_local_target(
+        name, f"in a cluster, use kubectl: kubectl exec -n NAMESPACE {instance} -- {shlex.join(command)}"
+    )
+    server = _instance_named(target, instance)
     command_line, variables = target.inside(server, list(command))
     shell = ["sh", "-c", 'exec "$@"', "sh"]  # it reports a missing program
     sys.exit(exit_code_of([*shell, *command_line], variables | _client_variables(server, variables)))
@@ -197,7 +202,7 @@ def _client_variables(instance: Instance, variables: dict[str, str]) -> dict[str
     return {}
 
 
-def _local(name: str, advice_for_cluster: str) -> LocalTarget:
+def _open_local_target(name: str, advice_for_cluster: str) -> LocalTarget:
     """Return a local platform; PlatformError with what to do in a cluster."""
     target = open_target(name)
     if not isinstance(target, LocalTarget):
@@ -205,7 +210,7 @@ def _local(name: str, advice_for_cluster: str) -> LocalTarget:
     return target
 
 
-def _instance(target: Target, name: str) -> Instance:
+def _instance_named(target: Target, name: str) -> Instance:
     by_name = {each.name: each for each in target.instances()}
     if name not in by_name:
         raise PlatformError(f"no instance {name!r}; there are {', '.join(by_name)}")
@@ -213,7 +218,7 @@ def _instance(target: Target, name: str) -> Instance:
 
 
 @click.command(name="restore-drill")
-@name_option
+@platform_options
 def restore_drill(name: str) -> None:
     """Restore every store's backup into temporary servers, and compare it with what was written.
 
@@ -225,24 +230,24 @@ def restore_drill(name: str) -> None:
     all_right = True
     with exclusive_use(target):  # keeps other runs away
         for result in drill(target):
-            all_right &= result.right
-            written = result.back + result.missing
+            all_right &= result.is_correct
+            written = result.earlier_restored + result.earlier_missing
             click.echo(
-                f"{result.store} restored in {result.restored_s:.1f} s: {result.back} of {written} "
-                f"writes from before the backup, {result.later} from after it"
+                f"{result.store} restored in {result.restored_s:.1f} s: {result.earlier_restored} of {written} "
+                f"writes from before the backup, {result.later_restored} from after it"
             )
     sys.exit(0 if all_right else 1)
 
 
 @click.command()
-@name_option
+@platform_options
 @click.argument("component")
 def switchover(name: str, component: str) -> None:
     """Move a component's leadership before maintenance: postgresql, vault, redis@2."""
     from blinkchamber.faults.switching import leader_of, switch_over
 
     selector = leader_of(component)
-    or_in_cluster(name, "switchover", component)
+    delegate_to_cluster_and_exit(name, "switchover", component)
     old, new, took = switch_over(open_target(name), selector)
     click.echo(f"{new} leads after {took:.1f} s; {old} follows it")
 

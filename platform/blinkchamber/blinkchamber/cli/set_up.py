@@ -30,7 +30,7 @@ def set_up(namespace: str, file: Path | None, yes: bool) -> None:
 
     It lists what it will create in ZITADEL and Vault, and asks first. It never initialises or unseals a Vault.
     """
-    from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
+    from blinkchamber.own_chart.set_up import ServerSetUp, as_yaml, read_corrections
     from chaosblink.platforms.kubernetes.api import connect
 
     if not re.fullmatch("[a-z0-9][a-z0-9-]{0,62}", namespace):
@@ -38,9 +38,9 @@ def set_up(namespace: str, file: Path | None, yes: bool) -> None:
     tell = partial(click.echo, err=True)  # standard output is for the platform file
     corrections = read_corrections(file)
     api = connect(DEFAULT_NAME)
-    servers = SetUp(api, namespace, corrections, tell, own_cluster=False)
+    servers = ServerSetUp(api, namespace, corrections, tell, own_cluster=False)
     if changes := servers.changes():
         tell("\n".join([f"This creates in cluster {api.cluster}:", *(f"  {line}" for line in changes)]))
         if not yes and not (sys.stdin.isatty() and click.confirm("Create these?", err=True)):
             raise PlatformError("nothing was changed; --yes creates these")
-    click.echo(as_text(servers.platform()), nl=False)
+    click.echo(as_yaml(servers.platform()), nl=False)

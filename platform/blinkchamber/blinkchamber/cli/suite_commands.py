@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from blinkchamber.cli.options import name_option, or_in_cluster, values_options
+from blinkchamber.cli.options import delegate_to_cluster_and_exit, platform_options, values_options
 from blinkchamber.cli.programs import exit_code_of
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -21,7 +21,7 @@ from chaosblink.platforms.holding import exclusive_use
 
 
 @click.command()
-@name_option
+@platform_options
 @click.option("--suite", "names", multiple=True, metavar="NAME", help="Run only this folder of suites/ (repeatable).")
 @click.option(
     "--into",
@@ -47,7 +47,7 @@ def conformance(name: str, **options: Any) -> None:
 
 
 @click.command()
-@name_option
+@platform_options
 @click.option("--events", type=click.IntRange(1), help="How many events to send [default: 100000].")
 @click.option("--mails", type=click.IntRange(1), help="Send this many mails instead.")
 @click.option("--films", type=click.IntRange(1), help="Upload this many films instead; each is converted.")
@@ -70,7 +70,7 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
 
 
 @click.command()
-@name_option
+@platform_options
 @click.option("-k", "only", default="", metavar="EXPRESSION", help="Run only the matching tests (pytest's -k).")
 def procedures(name: str, only: str) -> None:
     """Test the owner's commands on a cluster, from here and with your own rights: status, backup, restore, scale.
@@ -84,7 +84,7 @@ def procedures(name: str, only: str) -> None:
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
-@name_option
+@platform_options
 @click.option("--find-knee", is_flag=True, help="Add users until throughput stops growing; writes a page.")
 @click.option("--step-s", default=None, type=Duration(5), help="Time per step [with --find-knee: 12s].")
 @click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
@@ -117,7 +117,7 @@ def load(
         from blinkchamber.load import run_workers
         from chaosblink.platforms.kubernetes.api import api_for_this_pod
 
-        run_workers.serve(api_for_this_pod(), open_target(name), worker_of)
+        run_workers.serve_as_worker(api_for_this_pod(), open_target(name), worker_of)
         return
     if mix not in measure.mixes():
         raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
@@ -130,14 +130,16 @@ def load(
         return
     step_options = ("--step-s", str(step_s)) if step_s else ()
     chosen = ("--mix", mix, *step_options, *options)
-    or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)  # returns only for a local platform
+    delegate_to_cluster_and_exit(
+        name, "load", *(["--find-knee"] if find_knee else []), *chosen
+    )  # returns only for a local platform
     target = open_target(name)
     if find_knee:
         _find_knee(target, step_s or 12.0, mix)
         return
     web_options = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
     measure.check_ports([*web_options, *chosen])
-    command = measure.command(target, *web_options, *chosen)
+    command = measure.locust_command(target, *web_options, *chosen)
     sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))
 
 
@@ -157,12 +159,12 @@ def _find_knee(target: Target, step_s: float, mix: str) -> None:
     run_folder.check_can_write_runs()
     with exclusive_use(target):  # keeps other runs away
         folder = run_folder.reserve_folder("load")
-        file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress_printer())
-    click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")
+        file = measure.find_knee(target, folder, measure.KneeSearch(step_s, mix=mix), progress_printer())
+    click.echo(f"{measure.summarise_knee_file(file)}\n{file}\nreport: {load_page.render(folder)}")
 
 
 @click.command()
-@name_option
+@platform_options
 @click.argument("store")
 @click.option("--budget", "budget_s", default="15m", type=Duration(60), show_default=True, help="Time for the hunt.")
 @click.option("--sweep", "sweeping", is_flag=True, help="Read no logs: vary only how long the leader is frozen.")

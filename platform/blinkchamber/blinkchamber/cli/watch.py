@@ -34,13 +34,13 @@ from chaosblink.runs import specs
 
 ROLES_HZ = 2.0
 """How often per second each server is asked for its role."""
-PATIENCE_S = 1.0
+ROLE_TIMEOUT_S = 1.0
 """Seconds to wait for a server to tell its role."""
 LOGIN_EVERY_S = 1.0
 LOGIN_DEADLINE_S = 5.0
 LOGINS_KEPT = 60
 """The number of logins on the board, which is one minute of them."""
-SAY_EVERY_S = 10.0
+SUMMARY_EVERY_S = 10.0
 """Seconds between summaries of the logins, if the output is a pipe."""
 
 
@@ -134,9 +134,9 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
     if live:
         board.roles = {instance.name: "asked" for instance in target.instances()}
         board.since = dict.fromkeys(board.roles, time.monotonic())
-    roles = _watches(target, board)
-    show = _show(board, console) if live else _print_summaries(board)
-    tasks = [asyncio.ensure_future(job) for job in (roles.run(), _logins(target, board), show)]
+    roles = _role_observer(target, board)
+    show = _refresh_table_forever(board, console) if live else _print_summaries(board)
+    tasks = [asyncio.ensure_future(job) for job in (roles.run(), _log_in_forever(target, board), show)]
     ended = asyncio.ensure_future(stopping.wait())
     try:
         done, _ = await asyncio.wait({ended, *tasks}, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
@@ -149,13 +149,13 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
     console.print(board.summary(), markup=False, highlight=False)
 
 
-def _watches(target: Target, board: Board) -> Watches:
+def _role_observer(target: Target, board: Board) -> Watches:
     """Return the observer, which asks each server for its role and passes the answers to `board.event`."""
     spec = specs.observer_spec(target, target.state, [])
-    return Watches(replace(spec, others_hz=ROLES_HZ, patience_ms=PATIENCE_S * 1000), board)
+    return Watches(replace(spec, others_hz=ROLES_HZ, patience_ms=ROLE_TIMEOUT_S * 1000), board)
 
 
-async def _logins(target: Target, board: Board) -> None:
+async def _log_in_forever(target: Target, board: Board) -> None:
     """Start a login every second, even if the last one has not ended."""
     route = login_route(target)
     under_way = set()  # asyncio keeps only weak references to tasks
@@ -164,14 +164,14 @@ async def _logins(target: Target, board: Board) -> None:
     for number, person in enumerate(cycle(seeded_people(route))):
         attempt = Attempt(id="watch", due=number, start=0, deadline_s=LOGIN_DEADLINE_S)  # notes the current step
         task = asyncio.ensure_future(
-            _login(partial(log_in, route, proxy_addresses, tls_context, person, attempt), attempt, board)
+            _time_login(partial(log_in, route, proxy_addresses, tls_context, person, attempt), attempt, board)
         )
         under_way.add(task)
         task.add_done_callback(under_way.discard)
         await asyncio.sleep(LOGIN_EVERY_S)
 
 
-async def _login(log_one_in: Callable[[], Awaitable[Tokens]], attempt: Attempt, board: Board) -> None:
+async def _time_login(log_one_in: Callable[[], Awaitable[Tokens]], attempt: Attempt, board: Board) -> None:
     """Run one login, and record its outcome and duration on the board."""
     began = time.monotonic()
     ok, why = False, ""
@@ -188,7 +188,7 @@ async def _login(log_one_in: Callable[[], Awaitable[Tokens]], attempt: Attempt, 
     board.login(ok, (time.monotonic() - began) * 1000, why)
 
 
-async def _show(board: Board, console: Console) -> None:
+async def _refresh_table_forever(board: Board, console: Console) -> None:
     with Live(board.table(), console=console, auto_refresh=False) as live:
         while True:
             live.update(board.table(), refresh=True)
@@ -197,7 +197,7 @@ async def _show(board: Board, console: Console) -> None:
 
 async def _print_summaries(board: Board) -> None:
     while True:
-        await asyncio.sleep(SAY_EVERY_S)
+        await asyncio.sleep(SUMMARY_EVERY_S)
         board.say(board.summary())
 
 

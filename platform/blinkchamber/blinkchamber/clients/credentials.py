@@ -1,7 +1,7 @@
 """Finds out how the suite's clients log in to BlinkChamber's identity server.
 
-ZITADEL generates the ids and secrets of its OAuth clients, and the installer stores them in Vault at `PATH`. This
-module reads them once and keeps them in private files for the client processes.
+ZITADEL generates the ids and secrets of its OAuth clients, and the installer stores them in Vault at
+`CLIENT_SECRET_PATH`. This module reads them once and keeps them in private files for the client processes.
 
 A `LoginRoute` holds the address, the client ids and the paths of the secret files with which a client logs in. The
 edge is the HAProxy in front of all servers. The stand-in, our imitation of ZITADEL, also knows fixed client ids.
@@ -18,8 +18,8 @@ from pathlib import Path
 
 import httpx
 
-from blinkchamber.chart.description import entrance
-from blinkchamber.components.identity import runs_program
+from blinkchamber.chart.description import edge_addresses_and_port
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.vault import HOST
 from chaosblink.components import https
 from chaosblink.platforms import Target, in_cluster
@@ -27,12 +27,12 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.system.state import write_private
 
-PATH = "secret/data/zitadel/login-client"
-IDS = ("client_id", "api_client_id", "login_client_id")
+CLIENT_SECRET_PATH = "secret/data/zitadel/login-client"
+CLIENT_ID_KEYS = ("client_id", "api_client_id", "login_client_id")
 """Keys of that secret, and fields of a `LoginRoute`."""
-SECRETS = {"token": "login_client_token_file", "api_secret": "api_secret_file"}
+ROUTE_FIELD_BY_SECRET_KEY = {"token": "login_client_token_file", "api_secret": "api_secret_file"}
 """Its other keys, and the fields that name their files."""
-WITHIN_S = 5.0
+VAULT_TIMEOUT_S = 5.0
 """Seconds for one request to Vault."""
 
 logger = logging.getLogger(__name__)
@@ -42,8 +42,8 @@ def route_with_client_ids(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity; with the stand-in's fixed ids if Vault provides no others."""
     password_file = str(target.secret_file("user-password"))
     token_file = str(target.secret_file("login-client-token"))
-    is_real_zitadel = runs_program(target.settings)  # its users log in through HTML forms
-    addresses, port = entrance(target, "identity")
+    is_real_zitadel = runs_real_zitadel(target.settings)  # its users log in through HTML forms
+    addresses, port = edge_addresses_and_port(target, "identity")
     route = LoginRoute(addresses, port, str(target.ca_file), password_file, token_file, forms=is_real_zitadel)
     if not _vault_has_ids(target):
         return route
@@ -55,11 +55,13 @@ def route_with_client_ids(target: Target) -> LoginRoute:
     copy = parent / "identity-clients"
     if not copy.exists():
         try:
-            _store(from_vault(target), copy)
+            _store_for_clients(read_client_secret_from_vault(target), copy)
         except httpx.HTTPError as error:
-            logger.warning("%s cannot be read from Vault (%s): using fixed client ids", PATH, type(error).__name__)
+            logger.warning(
+                "%s cannot be read from Vault (%s): using fixed client ids", CLIENT_SECRET_PATH, type(error).__name__
+            )
             return route
-    secrets = {field: str(copy / key) for key, field in SECRETS.items() if (copy / key).exists()}
+    secrets = {field: str(copy / key) for key, field in ROUTE_FIELD_BY_SECRET_KEY.items() if (copy / key).exists()}
     ids = json.loads((copy / "ids").read_text())
     return replace(route, **(ids | secrets))
 
@@ -72,32 +74,34 @@ def _vault_has_ids(target: Target) -> bool:
     return bool(has_generated_ids and target.settings["vault"]["setup"]["enabled"])
 
 
-def from_vault(target: Target) -> dict[str, str]:
+def read_client_secret_from_vault(target: Target) -> dict[str, str]:
     """Return the secret; empty if an earlier release has set up Vault. httpx.HTTPError if no edge reaches Vault."""
-    addresses, port = entrance(target, "vault")
+    addresses, port = edge_addresses_and_port(target, "vault")
     *others, last = addresses.split(",")
     for address in others:
         with suppress(httpx.TransportError):
-            return _read(target, address, port)
-    return _read(target, last, port)
+            return _read_through_edge(target, address, port)
+    return _read_through_edge(target, last, port)
 
 
-def _read(target: Target, address: str, port: int) -> dict[str, str]:
+def _read_through_edge(target: Target, address: str, port: int) -> dict[str, str]:
     login = {"role_id": target.secret("chaos-role-id"), "secret_id": target.secret("chaos-secret-id")}
-    with https.client(target, address, port, host=HOST, timeout=WITHIN_S) as vault:
+    with https.client(target, address, port, host=HOST, timeout=VAULT_TIMEOUT_S) as vault:
         token = vault.post("/v1/auth/approle/login", json=login).raise_for_status().json()["auth"]["client_token"]
-        answer = vault.get(f"/v1/{PATH}", headers={"X-Vault-Token": token})
+        answer = vault.get(f"/v1/{CLIENT_SECRET_PATH}", headers={"X-Vault-Token": token})
     if answer.status_code == 403:  # an earlier release has set up Vault, and its policy does not cover this path
         return {}
     return dict(answer.raise_for_status().json()["data"]["data"])
 
 
-def _store(secret: dict[str, str], copy: Path) -> None:
+def _store_for_clients(secret: dict[str, str], copy: Path) -> None:
     """Write private files for the client processes; the folder appears complete or not at all."""
     with tempfile.TemporaryDirectory(dir=copy.parent) as name:
         partial = Path(name)
-        write_private(partial / "ids", json.dumps({key: secret[key] for key in IDS if key in secret}).encode())
-        for key in SECRETS.keys() & secret.keys():
+        write_private(
+            partial / "ids", json.dumps({key: secret[key] for key in CLIENT_ID_KEYS if key in secret}).encode()
+        )
+        for key in ROUTE_FIELD_BY_SECRET_KEY.keys() & secret.keys():
             write_private(partial / key, secret[key].encode())
         try:
             partial.rename(copy)

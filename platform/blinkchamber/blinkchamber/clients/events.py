@@ -2,7 +2,7 @@
 
 ZITADEL writes events to PostgreSQL. The relay copies them to three Redis lists, from which a consumer writes them to
 the table `events_delivered`. During a round, `EventrelayPath` causes events and times their delivery. Afterwards,
-`read_both_sides` lists the written and the delivered ones for the checkers.
+`read_written_and_delivered` lists the written and the delivered ones for the checkers.
 
 A `Path` is the engine's name for one kind of client: the engine calls `operate` for each operation, and `verdict` if
 that fails. A route holds the address and the account of a server.
@@ -36,10 +36,12 @@ from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import parameters_with_password_file
 from chaosblink.waiting import Timeout, until
 
-LOOK_EVERY_S = 0.1
+POLL_EVERY_S = 0.1
 """The interval at which the consumer's table is queried, and so the resolution of arrival times."""
-ARRIVED = b"SELECT aggregate_id FROM events_delivered WHERE aggregate_id = ANY(%s) AND name = 'auth.logout'"
-WAITING = "delivery"
+_SELECT_ARRIVED_LOGOUTS = (
+    b"SELECT aggregate_id FROM events_delivered WHERE aggregate_id = ANY(%s) AND name = 'auth.logout'"
+)
+AWAITING_DELIVERY_STEP = "delivery"
 """The step after which the event is certainly written. Reasons that begin with it concern the relay or consumer."""
 
 
@@ -66,7 +68,7 @@ class EventrelayPath(Path):
             self._polling = asyncio.create_task(self._poll())
         attempt.sent = True  # from here on, the operation may have taken effect
         session_id = await self._cause_event(attempt)
-        attempt.step = WAITING
+        attempt.step = AWAITING_DELIVERY_STEP
         arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._awaited[session_id] = arrived
         try:
@@ -116,16 +118,16 @@ class EventrelayPath(Path):
             with contextlib.suppress(psycopg.Error, OSError):
                 async with await connect_async(**self._options) as connection:
                     await self._poll_with(connection)
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(POLL_EVERY_S)
 
     async def _poll_with(self, connection: psycopg.AsyncConnection[Any]) -> None:
         while True:
             if self._awaited:
-                cursor = await connection.execute(ARRIVED, (list(self._awaited),))
+                cursor = await connection.execute(_SELECT_ARRIVED_LOGOUTS, (list(self._awaited),))
                 for (session_id,) in await cursor.fetchall():
                     if (arrived := self._awaited.get(session_id)) and not arrived.done():
                         arrived.set_result(None)
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(POLL_EVERY_S)
 
 
 class Deliveries(PathKind):
@@ -138,57 +140,57 @@ QUEUES = ("high", "normal", "low")
 
 # An event's position is the time at which it was written. Events that are not committed yet may lie anywhere after the
 # start of the oldest open transaction, so only the positions before that horizon are final.
-_HORIZON = b"""
+_SELECT_HORIZON = b"""
 SELECT extract(epoch FROM least(statement_timestamp(), min(xact_start))) FROM pg_stat_activity
 WHERE datname = current_database() AND usename = current_user AND pid <> pg_backend_pid()
 """
-_WRITTEN = b"""
+_SELECT_WRITTEN = b"""
 SELECT event_type, concat_ws('/', instance_id, aggregate_type, aggregate_id, "sequence"), "position", in_tx_order
 FROM eventstore.events2 WHERE "position" >= %s AND "position" < %s
 """
-_ARRIVED = b'SELECT count(DISTINCT id) FROM events_delivered WHERE "position" >= %s AND "position" < %s'
-_DELIVERED = b"""
+_COUNT_DELIVERED = b'SELECT count(DISTINCT id) FROM events_delivered WHERE "position" >= %s AND "position" < %s'
+_SELECT_DELIVERED = b"""
 SELECT queue, d.id, i.times FROM events_delivered d LEFT JOIN eventrelay_inbox i USING (id)
 WHERE "position" >= %s AND "position" < %s ORDER BY serial
 """
 
-Span = tuple[Decimal, Decimal]
+PositionRange = tuple[Decimal, Decimal]
 """The positions in ZITADEL's event store from which, and below which, events are read."""
 
 
-def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: float) -> list[EventRead]:
+def read_written_and_delivered(store: EventsRoute, consumer: PostgresqlRoute, within_s: float) -> list[EventRead]:
     """Return both sides of each list since `store.since`; a failed read is included as incomplete.
 
     Waits at most `within_s` until all written events were delivered; the missing ones are then lost.
     """
     try:
-        span, written = _written(store)
+        span, written = _read_written(store)
     except (psycopg.Error, OSError) as error:
-        return [_failed(source, queue, error) for source in ("store", "consumer") for queue in QUEUES]
+        return [_failed_read(source, queue, error) for source in ("store", "consumer") for queue in QUEUES]
     store_reads = [EventRead("store", queue, time.monotonic_ns(), ids) for queue, ids in written.items()]
     expected = sum(map(len, written.values()))
     try:
         with contextlib.suppress(Timeout):  # a checker names the missing ones
-            until(lambda: _arrived(consumer, span) >= expected, within_s, "all is delivered", 0.3)
-        return store_reads + _delivered(consumer, span)
+            until(lambda: _count_delivered(consumer, span) >= expected, within_s, "all is delivered", 0.3)
+        return store_reads + _read_delivered(consumer, span)
     except (psycopg.Error, OSError) as error:
-        return store_reads + [_failed("consumer", queue, error) for queue in QUEUES]
+        return store_reads + [_failed_read("consumer", queue, error) for queue in QUEUES]
 
 
-def event_reads(target: Target, spec: Spec, since: float) -> list[EventRead]:
+def read_events_of_round(target: Target, spec: Spec, since: float) -> list[EventRead]:
     """Return the events since then, as the event store and the consumer have them."""
-    return read_both_sides(events_route(target, since), PostgresqlRoute.of(spec), spec.final_read_deadline_s)
+    return read_written_and_delivered(events_route(target, since), PostgresqlRoute.of(spec), spec.final_read_deadline_s)
 
 
-def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
+def _read_written(store: EventsRoute) -> tuple[PositionRange, dict[str, list[str]]]:
     """Return the span of the events that are certainly committed, and their ids in order, by list."""
     from eventrelay.table import classify  # the relay's own table, installed where a relay runs
 
     lists: dict[str, list[str]] = {queue: [] for queue in QUEUES}
     with _connect(store) as connection:
-        row = connection.execute(_HORIZON).fetchone()
+        row = connection.execute(_SELECT_HORIZON).fetchone()
         span = (Decimal(str(store.since)), row[0] if row else Decimal(0))
-        rows = connection.execute(_WRITTEN, span).fetchall()
+        rows = connection.execute(_SELECT_WRITTEN, span).fetchall()
     # In the relay's order: by position, then by the order within a transaction, then by id.
     for event_type, event_id, _position, _order in sorted(rows, key=lambda row: (row[2], row[3], row[1])):
         queue = classify(event_type)[0]
@@ -196,19 +198,22 @@ def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
     return span, lists
 
 
-def _arrived(consumer: PostgresqlRoute, span: Span) -> int:
+def _count_delivered(consumer: PostgresqlRoute, span: PositionRange) -> int:
     with _connect(consumer) as connection:
-        row = connection.execute(_ARRIVED, span).fetchone()
+        row = connection.execute(_COUNT_DELIVERED, span).fetchone()
     return int(row[0]) if row else 0
 
 
-def _delivered(consumer: PostgresqlRoute, span: Span) -> list[EventRead]:
+def _read_delivered(consumer: PostgresqlRoute, span: PositionRange) -> list[EventRead]:
     with _connect(consumer) as connection:
-        rows: list[tuple[str, str, int | None]] = connection.execute(_DELIVERED, span).fetchall()
-    return [_read(queue, [(event_id, times) for name, event_id, times in rows if name == queue]) for queue in QUEUES]
+        rows: list[tuple[str, str, int | None]] = connection.execute(_SELECT_DELIVERED, span).fetchall()
+    return [
+        _consumer_read(queue, [(event_id, times) for name, event_id, times in rows if name == queue])
+        for queue in QUEUES
+    ]
 
 
-def _read(queue: str, rows: Iterable[tuple[str, int | None]]) -> EventRead:
+def _consumer_read(queue: str, rows: Iterable[tuple[str, int | None]]) -> EventRead:
     """Return the consumer's side of a list; each row has an event's id and how often it has arrived."""
     rows = list(rows)
     duplicates = sum((times or 1) - 1 for times in dict(rows).values())
@@ -222,6 +227,6 @@ def _connect(route: EventsRoute | PostgresqlRoute) -> psycopg.Connection[Any]:
     return connect(**parameters)
 
 
-def _failed(source: str, queue: str, error: Exception) -> EventRead:
+def _failed_read(source: str, queue: str, error: Exception) -> EventRead:
     why = " ".join(str(error).split())[:200]
     return EventRead(source, queue, time.monotonic_ns(), ids=[], removed=0, complete=False, why=why)

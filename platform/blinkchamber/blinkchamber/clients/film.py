@@ -10,9 +10,9 @@ import hashlib
 import struct
 from pathlib import Path
 
-BOX = 2048
+BOX_BYTES = 2048
 """Bytes of a box that carries an id."""
-MARK = b"free"
+FREE_BOX_TYPE = b"free"
 """The type of a box that players skip (ISO/IEC 14496-12, 8.1.2)."""
 HEADER_BYTES = 8
 """A box begins with its size and its type, four bytes each."""
@@ -25,15 +25,15 @@ FILM = Path(__file__).with_suffix(".mp4").read_bytes()
 -preset veryfast -pix_fmt yuv420p -movflags +faststart film.mp4`."""
 
 
-def box(identity: str) -> bytes:
+def box_with_id(identity: str) -> bytes:
     """Return a box with an id and bytes derived from it, so that any change is detected."""
     name = identity.encode().ljust(ID_BYTES, b"\0")
-    filling = hashlib.shake_256(name).digest(BOX - HEADER_BYTES - len(name))
-    return struct.pack(">I4s", BOX, MARK) + name + filling
+    filling = hashlib.shake_256(name).digest(BOX_BYTES - HEADER_BYTES - len(name))
+    return struct.pack(">I4s", BOX_BYTES, FREE_BOX_TYPE) + name + filling
 
 
-def identity_of(chunk: bytes) -> str:
+def id_in_last_box(chunk: bytes) -> str:
     """Return the id of the box at a chunk's end; empty if any byte has changed."""
-    last = chunk[-BOX:]
+    last = chunk[-BOX_BYTES:]
     identity = last[HEADER_BYTES : HEADER_BYTES + ID_BYTES].rstrip(b"\0").decode(errors="replace")
-    return identity if last == box(identity) else ""
+    return identity if last == box_with_id(identity) else ""

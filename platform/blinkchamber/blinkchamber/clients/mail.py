@@ -40,21 +40,21 @@ from chaosblink.recording.files import HISTORY
 from chaosblink.system.child_process import take_precedence
 from chaosblink.waiting import Timeout, until
 
-PEOPLE = 8
+USER_COUNT = 8
 """The number of users who exchange mail in a run; a final read logs in to each of their mailboxes."""
-OPEN = 64
+MAX_IN_FLIGHT = 64
 """The limit on operations in flight, which is more than become due within one deadline."""
-MARK = "X-Chaos"
+ID_HEADER = "X-Chaos"
 """First header of a mail, `run id digest`; the digest covers everything after it."""
-MARKED = re.compile(rf"^{MARK}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
+ID_HEADER_PATTERN = re.compile(rf"^{ID_HEADER}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
 """Finds that header, and captures the id and the digest."""
-SEND = "send"
+SEND_OP = "send"
 """The history's name for sending a mail."""
 READ_WITHIN_S = 20.0
 """Seconds for one IMAP command of the final read."""
-CLIENT = "client.test"
+CLIENT_HOST_NAME = "client.test"
 """The client's host name; without it, smtplib would query DNS."""
-LARGEST = 1_000_000
+MAX_ATTACHMENT_BYTES = 1_000_000
 """The maximum size of an attachment in bytes."""
 SUBJECTS = (
     "Quarterly report",
@@ -66,37 +66,37 @@ SUBJECTS = (
 )
 
 
-def trust(ca_file: str) -> tls.Trust:
+def mail_tls_context(ca_file: str) -> tls.Trust:
     """Return a context for the fronts; OSError or SSLError when the file cannot be used."""
     return tls.trust(ca_file, HOST, tls.CHEAP_CURVE)
 
 
-def compose(run: str, mail_id: str, sender: str, recipient: str) -> bytes:
-    """Return a mail with an attachment, starting at `MARK`. Most have a few kilobytes, some a megabyte."""
+def compose_mail(run: str, mail_id: str, sender: str, recipient: str) -> bytes:
+    """Return a mail with an attachment, starting at `ID_HEADER`. Most have a few kilobytes, some a megabyte."""
     rng = random.Random(mail_id)
     mail = EmailMessage(policy=SMTP)
     mail["From"], mail["To"] = sender, recipient
     mail["Subject"] = f"{rng.choice(SUBJECTS)} ({mail_id})"
     mail["Message-ID"] = f"<{mail_id}@{run}.test>"
     mail.set_content(f"{rng.choice(SUBJECTS)}\n.\nA line with a single dot ends no mail.\n")
-    size = min(int(rng.lognormvariate(8.5, 1.2)), LARGEST)
+    size = min(int(rng.lognormvariate(8.5, 1.2)), MAX_ATTACHMENT_BYTES)
     mail.add_attachment(rng.randbytes(size), "application", "octet-stream", filename=f"{rng.choice(SUBJECTS)}.bin")
     content = mail.as_bytes()
-    return f"{MARK}: {run} {mail_id} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
+    return f"{ID_HEADER}: {run} {mail_id} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
 
 
-def id_of(received: bytes) -> str:
+def id_in_header(received: bytes) -> str:
     """Return the id of a mail; its headers are enough."""
-    mail_id, _digest = MARKED.findall(received)[0]
+    mail_id, _digest = ID_HEADER_PATTERN.findall(received)[0]
     return mail_id.decode()
 
 
-def recognise(received: bytes) -> str:
+def id_checked_against_digest(received: bytes) -> str:
     """Return the id of a delivered mail. A changed mail gets another id, so that the original counts as missing."""
-    content = MARKED.split(received, maxsplit=1)[-1]
-    _id, digest = MARKED.findall(received)[0]
+    content = ID_HEADER_PATTERN.split(received, maxsplit=1)[-1]
+    _id, digest = ID_HEADER_PATTERN.findall(received)[0]
     is_unchanged = hashlib.sha256(content).hexdigest() == digest.decode()
-    return id_of(received) + ("" if is_unchanged else " (changed)")
+    return id_in_header(received) + ("" if is_unchanged else " (changed)")
 
 
 class MailPath(Path):
@@ -116,16 +116,16 @@ class MailPath(Path):
         chosen = path.path.partition("/")[2]
         if chosen not in operations:
             raise ValueError(f"{path.path} is unknown; there are {', '.join(operations)}")
-        self.op = SEND if chosen == "fresh" else "read"
+        self.op = SEND_OP if chosen == "fresh" else "read"
         self._run = spec.run
         self._route = MailRoute.of(spec)
         self._operation = operations[chosen]
-        self._context = trust(self._route.ca_file)
+        self._context = mail_tls_context(self._route.ca_file)
         self._fronts = turns(self._route.address)  # yields all addresses, each time beginning with another
         self._password = secret(self._route.password_file)
-        self._people = itertools.cycle(people(self._route))
+        self._people = itertools.cycle(mail_addresses(self._route))
         self._sending = threading.Lock()  # keeps a thread from starting DATA while `verdict` decides
-        self._threads = ThreadPoolExecutor(OPEN, initializer=take_precedence)
+        self._threads = ThreadPoolExecutor(MAX_IN_FLIGHT, initializer=take_precedence)
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
@@ -139,14 +139,14 @@ class MailPath(Path):
         """Call a failure before DATA certain and a later one unknown, and keep the thread from sending afterwards."""
         with self._sending:
             attempt.abort = attempt.abort or _mark_abandoned
-            return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{reason(error)}"
+            return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{failure_reason(error)}"
 
     def _send(self, attempt: Attempt, fronts: list[str]) -> None:
         sender = next(self._people)
         recipient = next(self._people)
-        mail = compose(self._run, attempt.id, sender, recipient)
-        connect = smtplib.SMTP_SSL(local_hostname=CLIENT, timeout=attempt.deadline_s, context=self._context)
-        with _at_first_front(fronts, lambda front: _connect_smtp(connect, front, self._route.submission)) as client:
+        mail = compose_mail(self._run, attempt.id, sender, recipient)
+        connect = smtplib.SMTP_SSL(local_hostname=CLIENT_HOST_NAME, timeout=attempt.deadline_s, context=self._context)
+        with _try_each_proxy(fronts, lambda front: _connect_smtp(connect, front, self._route.submission)) as client:
             _begin_step(attempt, "login")
             client.login(sender, self._password)
             _begin_step(attempt, "envelope")
@@ -165,7 +165,7 @@ class MailPath(Path):
             port, timeout = self._route.imap, attempt.deadline_s
             return imaplib.IMAP4_SSL(front, port, ssl_context=self._context, timeout=timeout)
 
-        with _at_first_front(fronts, connect) as client:
+        with _try_each_proxy(fronts, connect) as client:
             _begin_step(attempt, "login")
             client.login(next(self._people), self._password)
             _begin_step(attempt, "select")
@@ -182,7 +182,7 @@ class MailPath(Path):
             finally:
                 client.close()
 
-        if b"_task=login" not in _at_first_front(fronts, ask):
+        if b"_task=login" not in _try_each_proxy(fronts, ask):
             raise Refused("no-login-page")
 
 
@@ -204,7 +204,7 @@ def _connect_smtp(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SM
     return client
 
 
-def _at_first_front(fronts: list[str], connect: Callable[[str], Any]) -> Any:
+def _try_each_proxy(fronts: list[str], connect: Callable[[str], Any]) -> Any:
     """Return the result from the first front that accepts the connection."""
     for front in fronts[:-1]:
         try:
@@ -214,12 +214,12 @@ def _at_first_front(fronts: list[str], connect: Callable[[str], Any]) -> Any:
     return connect(fronts[-1])
 
 
-def people(route: MailRoute) -> list[str]:
+def mail_addresses(route: MailRoute) -> list[str]:
     """Return the addresses between which mails are sent."""
-    return [f"user-{number}@{route.user_domain}" for number in range(PEOPLE)]
+    return [f"user-{number}@{route.user_domain}" for number in range(USER_COUNT)]
 
 
-def reason(error: BaseException) -> str:
+def failure_reason(error: BaseException) -> str:
     """Return a short name: the server's code, or what happened to the connection."""
     if isinstance(error, smtplib.SMTPResponseException):
         return str(error.smtp_code)
@@ -244,25 +244,27 @@ class Mailboxes(Reader):
         Mails wait in Postfix's queue while Dovecot is down, and Dovecot removes duplicates every five seconds.
         """
         history = read_operations(File(self._spec.folder, HISTORY))
-        acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
+        acknowledged = {each.id for each in history if each.op == SEND_OP and each.outcome == "ok"}
 
         def arrived() -> bool:
-            delivered = [id_of(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
+            delivered = [
+                id_in_header(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({ID_HEADER})]")
+            ]
             return acknowledged <= set(delivered) and len(delivered) == len(set(delivered))
 
         with contextlib.suppress(Timeout):  # a checker names what is missing or duplicated
             until(arrived, self._spec.final_read_deadline_s, "every mail has arrived once", every=1)
-        return [recognise(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
+        return [id_checked_against_digest(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
 
     def _fetch(self, instance: Instance, part: str) -> list[bytes]:
         """Return one IMAP data item, such as the body, of each of this run's mails in all mailboxes."""
         parts = []
         password = secret(self._route.password_file)
-        for person in people(self._route):
+        for person in mail_addresses(self._route):
             with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
                 client.login(person, password)
                 client.select(readonly=True)
-                _, matches = client.search(None, "HEADER", MARK, f'"{self._spec.run} "')
+                _, matches = client.search(None, "HEADER", ID_HEADER, f'"{self._spec.run} "')
                 numbers = matches[0].split()
                 answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
                 # imaplib returns a pair (envelope, data) for each mail, with other lines between them.

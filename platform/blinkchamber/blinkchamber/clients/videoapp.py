@@ -33,13 +33,13 @@ from chaosblink.products.identity.login_path import log_in, login_once, seeded_p
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.waiting import Timeout, until
 
-CHUNKS = 20
+CHUNKS_PER_FILM = 20
 """Chunks per film. With five chunks a second, a film is converted every 4 s."""
-TITLE = "chaos"
+FILM_TITLE = "chaos"
 RETRY_EVERY_S = 0.5
-ENDS_WITHIN_S = 10.0
+LAST_RETRIES_WITHIN_S = 10.0
 """Seconds at the end of a round in which failed chunks may still be sent."""
-REQUEST_S = 20.0
+REQUEST_TIMEOUT_S = 20.0
 """Seconds for a login, for a retry and for each request of the final read."""
 
 
@@ -55,7 +55,7 @@ class Refusal(Exception):
     """The application answered with this status."""
 
 
-def name_of(run: str) -> str:
+def film_id_prefix(run: str) -> str:
     """Return the prefix of the ids of a run's films."""
     return f"{hashlib.sha256(run.encode()).hexdigest()[:16]}-"
 
@@ -85,19 +85,19 @@ class VideoappPath:
         person = seeded_people(self._route)[0]
         while not self._token:
             with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
-                attempt = Attempt(id="", due=0, start=0, deadline_s=REQUEST_S)  # this login is not recorded
+                attempt = Attempt(id="", due=0, start=0, deadline_s=REQUEST_TIMEOUT_S)  # this login is not recorded
                 tokens = await log_in(self._route, self._addresses, self._context, person, attempt)
                 self._token = tokens.access_token
         self._retrying = asyncio.create_task(self._retry_forever())
         with contextlib.suppress(Refusal, aiohttp.ClientError, OSError, TimeoutError):
             for each in json.loads(await self._request("GET", "")):
-                if each["title"] == TITLE and not each["id"].startswith(name_of(self._run)):
+                if each["title"] == FILM_TITLE and not each["id"].startswith(film_id_prefix(self._run)):
                     await self._request("DELETE", f"/{each['id']}")
 
     async def operate(self, attempt: Attempt) -> None:
         """Store one chunk."""
         number = next(self._numbers)
-        chunk = Chunk(number // CHUNKS, number % CHUNKS, attempt.id)
+        chunk = Chunk(number // CHUNKS_PER_FILM, number % CHUNKS_PER_FILM, attempt.id)
         attempt.sent = True
         try:
             await self._store(chunk)
@@ -108,7 +108,7 @@ class VideoappPath:
     async def close(self) -> None:
         """Send the remaining chunks and close the connections."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(ENDS_WITHIN_S):
+            async with asyncio.timeout(LAST_RETRIES_WITHIN_S):
                 while self._to_retry:
                     await asyncio.sleep(RETRY_EVERY_S)
         if self._retrying is not None:
@@ -128,12 +128,14 @@ class VideoappPath:
         if not self._token:
             raise Refusal("no-token")
         number, position, operation = chunk
-        film = f"{name_of(self._run)}{number}"
+        film = f"{film_id_prefix(self._run)}{number}"
         if number not in self._created:
-            await self._request("PUT", f"/{film}", json.dumps({"title": TITLE, "chunks": CHUNKS}).encode())
+            await self._request(
+                "PUT", f"/{film}", json.dumps({"title": FILM_TITLE, "chunks": CHUNKS_PER_FILM}).encode()
+            )
             self._created.add(number)
         picture = self._source if position == 0 else b""
-        await self._request("PUT", f"/{film}/chunks/{position}", picture + films.box(operation))
+        await self._request("PUT", f"/{film}/chunks/{position}", picture + films.box_with_id(operation))
 
     async def _request(self, method: str, subpath: str, body: bytes = b"") -> bytes:
         if self._http is None:
@@ -150,7 +152,7 @@ class VideoappPath:
             await asyncio.sleep(RETRY_EVERY_S)
             while self._to_retry:
                 try:
-                    async with asyncio.timeout(REQUEST_S):
+                    async with asyncio.timeout(REQUEST_TIMEOUT_S):
                         await self._store(self._to_retry[0])
                 except (Refusal, aiohttp.ClientError, OSError, TimeoutError):
                     break
@@ -171,14 +173,14 @@ class Uploads(Reader):
     def ids(self, instance: Instance) -> list[str]:
         """Return the ids of all chunks that are there unchanged."""
         with https.plain(instance.address, instance.port) as client:
-            client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(REQUEST_S)
+            client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(REQUEST_TIMEOUT_S)
 
             def converted() -> bool:
                 return not any(each["state"] == "waiting" for each in self._films(client))
 
             with contextlib.suppress(Timeout):  # unconverted films then count as lost
                 until(converted, self._within_s, "all films are converted", every=1.0)
-            return [identity for each in self._films(client) for identity in _chunks(client, each)]
+            return [identity for each in self._films(client) for identity in _chunk_ids_of_film(client, each)]
 
     def _films(self, client: httpx.Client) -> list[dict]:
         """Return this run's films, from all pages of the application's list."""
@@ -186,10 +188,10 @@ class Uploads(Reader):
         while page := client.get("/api/films", params={"before": before}).raise_for_status().json():
             known += page
             before = page[-1]["id"]
-        return [each for each in known if each["id"].startswith(name_of(self._run))]
+        return [each for each in known if each["id"].startswith(film_id_prefix(self._run))]
 
 
-def _chunks(client: httpx.Client, film: dict) -> list[str]:
+def _chunk_ids_of_film(client: httpx.Client, film: dict) -> list[str]:
     """Return the ids in the chunks of a film, once for each time that it was converted to a playable file."""
     path = f"/api/films/{film['id']}"
     times = 1
@@ -198,7 +200,7 @@ def _chunks(client: httpx.Client, film: dict) -> list[str]:
         is_playable = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == film["sha256"]
         times = film["finished"] if is_playable else 0  # `finished` counts the conversions
     chunks = [client.get(f"{path}/chunks/{number}").raise_for_status().content for number in film["stored"]]
-    return [identity for chunk in chunks if (identity := films.identity_of(chunk))] * times
+    return [identity for chunk in chunks if (identity := films.id_in_last_box(chunk))] * times
 
 
 class Films(PathKind):

@@ -4,7 +4,7 @@
 is missing, and keeps secrets that still work. The installers run `python -m blinkchamber.clients.zitadel_setup`, which
 reads a `SetupRequest` as one line of JSON, and prints Vault's secret as JSON.
 
-`GuestSetup` does it for the ZITADEL of a user's own chart, and returns the account for a platform file.
+`UserChartSetup` does it for the ZITADEL of a user's own chart, and returns the account for a platform file.
 
 The login client is the machine user whose token lets the suite create sessions. The stand-in is our imitation of
 ZITADEL, and the edge is the HAProxy in front of it and of Vault.
@@ -23,7 +23,7 @@ from typing import Any, TypeVar
 import bcrypt
 import httpx
 
-from blinkchamber.clients.credentials import PATH
+from blinkchamber.clients.credentials import CLIENT_SECRET_PATH
 from blinkchamber.components import identity, vault
 from chaosblink.components import https
 from chaosblink.instances import PlatformError
@@ -34,40 +34,40 @@ from chaosblink.waiting import Timeout, until
 T = TypeVar("T")
 Json = dict[str, Any]
 
-NAME = "chaosblink"
+SUITE_ID = "chaosblink"
 """Id and name of the project and of the login client."""
-HOME = "https://app.blinkchamber.test/"
-ROLES = ["IAM_LOGIN_CLIENT", "IAM_USER_MANAGER"]
+APP_URL = "https://app.blinkchamber.test/"
+LOGIN_CLIENT_ROLES = ["IAM_LOGIN_CLIENT", "IAM_USER_MANAGER"]
 """The login client logs users in, and the load test creates and removes machine users with it."""
 TOKEN_DAYS = 90
 """The lifetime of the login client's token on BlinkChamber."""
-RENEWED_DAYS = 30
+RENEW_BELOW_DAYS = 30
 """A second run replaces a token that has fewer days left."""
-EXPIRES = "token_expires"
+TOKEN_EXPIRY_KEY = "token_expires"
 """The key of the token's expiry date in Vault's secret."""
-TOKEN_ID = "login_client_token_id"
-"""The key of the token's id in the account that `GuestSetup` returns; the token is revoked by this id."""
+TOKEN_ID_KEY = "login_client_token_id"
+"""The key of the token's id in the account that `UserChartSetup` returns; the token is revoked by this id."""
 BCRYPT_COST = 10
 """As in platform/upstream/zitadel.yaml, or ZITADEL would hash each password again at its first login."""
-REQUEST_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 """Seconds for one request."""
-EVERY_S = 1.0
+RETRY_EVERY_S = 1.0
 """Seconds between the attempts of a step."""
-DOUBT_S = 15.0
+STORED_SECRETS_GRACE_S = 15.0
 """Seconds for which stored secrets may fail before they are replaced."""
 
-APPLICATION = {
-    "redirectUris": [f"{HOME}callback"],
-    "postLogoutRedirectUris": [HOME],
+OIDC_APPLICATION = {
+    "redirectUris": [f"{APP_URL}callback"],
+    "postLogoutRedirectUris": [APP_URL],
     "responseTypes": ["OIDC_RESPONSE_TYPE_CODE"],
     "grantTypes": ["OIDC_GRANT_TYPE_AUTHORIZATION_CODE", "OIDC_GRANT_TYPE_REFRESH_TOKEN"],
     "applicationType": "OIDC_APP_TYPE_WEB",
     "authMethodType": "OIDC_AUTH_METHOD_TYPE_NONE",
 }
-API = {"authMethodType": "API_AUTH_METHOD_TYPE_BASIC"}
+API_APPLICATION = {"authMethodType": "API_AUTH_METHOD_TYPE_BASIC"}
 
-APPLICATIONS = "application.v2.ApplicationService"
-USERS = "user.v2.UserService"
+APPLICATION_SERVICE = "application.v2.ApplicationService"
+USER_SERVICE = "user.v2.UserService"
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +90,7 @@ class Refused(Exception):
     """ZITADEL or Vault has answered with an error."""
 
 
-class Exists(Refused):
+class AlreadyExists(Refused):
     """ZITADEL already has the object."""
 
 
@@ -105,7 +105,7 @@ class _Administrator:
     def _retry(self, step: Callable[[], T], what: str) -> T:
         """Repeat a step until it returns something true; PlatformError, naming `what`, at the deadline."""
         try:
-            return until(step, self._within_s, what, EVERY_S)
+            return until(step, self._within_s, what, RETRY_EVERY_S)
         except Timeout as timeout:
             raise PlatformError(str(timeout)) from None
 
@@ -116,18 +116,24 @@ class _Administrator:
 
     def _add_login_client(self, organization: str, roles: list[str]) -> None:
         machine = {"name": "BlinkChaos login client"}
-        self._add(f"{USERS}/CreateUser", organizationId=organization, userId=NAME, username=NAME, machine=machine)
+        self._add(
+            f"{USER_SERVICE}/CreateUser",
+            organizationId=organization,
+            userId=SUITE_ID,
+            username=SUITE_ID,
+            machine=machine,
+        )
         self._grant(roles)
 
     def _grant(self, roles: list[str]) -> None:
         administrator = "internal_permission.v2.InternalPermissionService/CreateAdministrator"
-        self._add(administrator, userId=NAME, resource={"instance": True}, roles=roles)
+        self._add(administrator, userId=SUITE_ID, resource={"instance": True}, roles=roles)
 
     def _add_people(self, organization: str, names: list[str], **password: Json) -> None:
         """Create the test users. `password` is the request's field with their password, or with its hash."""
         for number, name in enumerate(names):
             self._add(
-                f"{USERS}/AddHumanUser",
+                f"{USER_SERVICE}/AddHumanUser",
                 organization={"orgId": organization},
                 username=name,
                 profile={"givenName": "User", "familyName": str(number)},
@@ -137,14 +143,18 @@ class _Administrator:
 
     def _add_project(self, organization: str, applications: dict[str, Json]) -> dict[str, Json]:
         """Create the project with these applications, and return all that it has by name."""
-        self._add("project.v2.ProjectService/CreateProject", organizationId=organization, projectId=NAME, name=NAME)
+        self._add(
+            "project.v2.ProjectService/CreateProject", organizationId=organization, projectId=SUITE_ID, name=SUITE_ID
+        )
         for name, configuration in applications.items():
-            self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name=name, **configuration)
-        listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
+            self._add(f"{APPLICATION_SERVICE}/CreateApplication", projectId=SUITE_ID, name=name, **configuration)
+        listed = self._call(
+            f"{APPLICATION_SERVICE}/ListApplications", filters=[{"projectIdFilter": {"projectId": SUITE_ID}}]
+        )
         return {each["name"]: each for each in listed["applications"]}
 
     def _new_token(self, expires: str) -> Json:
-        return self._call(f"{USERS}/AddPersonalAccessToken", userId=NAME, expirationDate=expires)
+        return self._call(f"{USER_SERVICE}/AddPersonalAccessToken", userId=SUITE_ID, expirationDate=expires)
 
     def _log_in(self, person: Person) -> Tokens:
         """Log a user in as a run does, or raise LoginFailed."""
@@ -163,11 +173,11 @@ class _Administrator:
 
     def _add(self, procedure: str, **body: Any) -> None:
         """Call a procedure that creates something, which may exist already."""
-        with suppress(Exists):
+        with suppress(AlreadyExists):
             self._call(procedure, **body)
 
     def _call(self, procedure: str, **body: Any) -> Json:
-        return json_of(self._post(f"/zitadel.{procedure}", body))
+        return json_or_raise(self._post(f"/zitadel.{procedure}", body))
 
     def _post(self, path: str, body: Json) -> httpx.Response:
         return self._zitadel.post(path, json=body, headers={"authorization": f"Bearer {self._token}"})
@@ -188,24 +198,26 @@ class BlinkChamberSetup(_Administrator):
         self._retry(lambda: self._add_users(organization), "ZITADEL has the suite's users")
         ids, api = self._retry(lambda: self._add_applications(organization), "ZITADEL has the suite's applications")
         has_same_ids = ids.items() <= stored.items()
-        lasts_long_enough = stored.get(EXPIRES, "") > in_days(RENEWED_DAYS)
+        lasts_long_enough = stored.get(TOKEN_EXPIRY_KEY, "") > timestamp_in_days(RENEW_BELOW_DAYS)
         if has_same_ids and lasts_long_enough:
             with suppress(Timeout):
-                return until(lambda: self._verified(stored), DOUBT_S, "the stored secrets work", EVERY_S)
+                return until(
+                    lambda: self._verified(stored), STORED_SECRETS_GRACE_S, "the stored secrets work", RETRY_EVERY_S
+                )
         fresh = ids | self._retry(lambda: self._new_secrets(api), "ZITADEL generates the suite's secrets")
         self._retry(lambda: self._ask_vault("POST", {"data": fresh}), "Vault stores the suite's secret")
         self._retry(lambda: self._verified(fresh), "a test user logs in")
-        if EXPIRES not in stored:
+        if TOKEN_EXPIRY_KEY not in stored:
             self._remove_endless_tokens()
         return fresh
 
     def _remove_endless_tokens(self) -> None:
         """Remove the tokens that never expire, which releases up to 0.7 have created."""
         with suppress(Refused, httpx.HTTPError):  # the stand-in has no such list
-            found = self._call(f"{USERS}/ListPersonalAccessTokens", filters=[{"userIdFilter": {"id": NAME}}])
+            found = self._call(f"{USER_SERVICE}/ListPersonalAccessTokens", filters=[{"userIdFilter": {"id": SUITE_ID}}])
             for token in found.get("result", ()):
                 if token["expirationDate"].startswith("9999"):
-                    self._call(f"{USERS}/RemovePersonalAccessToken", userId=NAME, tokenId=token["id"])
+                    self._call(f"{USER_SERVICE}/RemovePersonalAccessToken", userId=SUITE_ID, tokenId=token["id"])
 
     def _stored(self) -> dict[str, str]:
         return dict(self._ask_vault("GET")["data"]["data"])
@@ -213,11 +225,13 @@ class BlinkChamberSetup(_Administrator):
     def _ask_vault(self, method: str, body: Json | None = None) -> Json:
         """Log in to Vault, and read (GET) or write (POST) the suite's secret."""
         role = {"role_id": "clients", "secret_id": self._request.vault_password}
-        token = json_of(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
-        return json_of(self._vault.request(method, f"/v1/{PATH}", json=body, headers={"X-Vault-Token": token}))
+        token = json_or_raise(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
+        return json_or_raise(
+            self._vault.request(method, f"/v1/{CLIENT_SECRET_PATH}", json=body, headers={"X-Vault-Token": token})
+        )
 
     def _add_users(self, organization: str) -> bool:
-        self._add_login_client(organization, ROLES)
+        self._add_login_client(organization, LOGIN_CLIENT_ROLES)
         # A hash, because the generated password may lack a kind of character that ZITADEL's policy demands.
         hashed = bcrypt.hashpw(self._request.user_password.encode(), bcrypt.gensalt(self._request.bcrypt_cost)).decode()
         names = [_login_name(number) for number in range(self._request.users)]
@@ -229,36 +243,41 @@ class BlinkChamberSetup(_Administrator):
 
         All applications are in one project, because an API may introspect only the tokens of its own project.
         """
-        wanted: dict[str, Json] = {"login": {"oidcConfiguration": APPLICATION}, "api": {"apiConfiguration": API}}
+        wanted: dict[str, Json] = {
+            "login": {"oidcConfiguration": OIDC_APPLICATION},
+            "api": {"apiConfiguration": API_APPLICATION},
+        }
         if self._request.own_page:
-            wanted["video"] = {"oidcConfiguration": {**APPLICATION, "loginVersion": {"loginV2": {}}}}
+            wanted["video"] = {"oidcConfiguration": {**OIDC_APPLICATION, "loginVersion": {"loginV2": {}}}}
         found = self._add_project(organization, wanted)
         ids = {
             "client_id": found["login"]["oidcConfiguration"]["clientId"],
             "api_client_id": found["api"]["apiConfiguration"]["clientId"],
-            "login_client_id": NAME,
+            "login_client_id": SUITE_ID,
         }
         if self._request.own_page:
             ids["video_client_id"] = found["video"]["oidcConfiguration"]["clientId"]
         return ids, found["api"]["applicationId"]
 
     def _new_secrets(self, api: str) -> dict[str, str]:
-        secret = self._call(f"{APPLICATIONS}/GenerateClientSecret", projectId=NAME, applicationId=api)["clientSecret"]
-        expires = in_days(TOKEN_DAYS)
-        return {"api_secret": secret, "token": self._new_token(expires)["token"], EXPIRES: expires}
+        secret = self._call(f"{APPLICATION_SERVICE}/GenerateClientSecret", projectId=SUITE_ID, applicationId=api)[
+            "clientSecret"
+        ]
+        expires = timestamp_in_days(TOKEN_DAYS)
+        return {"api_secret": secret, "token": self._new_token(expires)["token"], TOKEN_EXPIRY_KEY: expires}
 
     def _verified(self, secret: dict[str, str]) -> dict[str, str]:
         """Log the newest user in and introspect the token, as a run does. Return `secret`, or raise LoginFailed."""
         name = _login_name(self._request.users - 1)
         password = self._request.user_password
-        person = Person(name, password, secret["token"], secret["client_id"], login_client_id=NAME)
+        person = Person(name, password, secret["token"], secret["client_id"], login_client_id=SUITE_ID)
         request = introspection_request(person, self._log_in(person), secret["api_client_id"], secret["api_secret"])
         if json_field("introspection", self._send(request), "active") != "True":
             raise LoginFailed("introspection:inactive")
         return secret
 
 
-class GuestSetup(_Administrator):
+class UserChartSetup(_Administrator):
     """The set-up of another team's ZITADEL, for the entry `identity` of a platform file."""
 
     def run(self, names: list[str], password: str, expires: str) -> dict[str, str]:
@@ -268,7 +287,7 @@ class GuestSetup(_Administrator):
         client_id = self._retry(lambda: self._add_application(organization), "ZITADEL has the suite's application")
         new_token = self._retry(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
         token = new_token["token"]
-        person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_lifetime_s=60)
+        person = Person(names[-1], password, token, client_id, login_client_id=SUITE_ID, session_lifetime_s=60)
         self._retry(lambda: self._log_in(person), "a test user logs in")
         return {
             "username": "\n".join(names),
@@ -276,66 +295,66 @@ class GuestSetup(_Administrator):
             "client_id": client_id,
             "redirect_uri": person.redirect_uri,
             "login_client_token": token,
-            TOKEN_ID: new_token.get("tokenId", ""),
-            "login_client_id": NAME,
+            TOKEN_ID_KEY: new_token.get("tokenId", ""),
+            "login_client_id": SUITE_ID,
         }
 
     def lacks_application_api(self) -> bool:
         """Return whether this ZITADEL is too old for version 2 of the API for applications."""
-        answer = self._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
+        answer = self._post(f"/zitadel.{APPLICATION_SERVICE}/ListApplications", {})
         # ZITADEL also answers 404 for a host name that it does not know, which says nothing about its version.
         return answer.status_code in (404, 501) and "unable to set instance" not in answer.text
 
     def _add_users(self, organization: str, names: list[str], password: str) -> bool:
-        self._add_login_client(organization, ROLES[:1])  # without the right to manage users
+        self._add_login_client(organization, LOGIN_CLIENT_ROLES[:1])  # without the right to manage users
         # No hash, so that a login costs what this ZITADEL's own settings demand.
         self._add_people(organization, names, password={"password": password})
         return True
 
     def _add_application(self, organization: str) -> str:
-        found = self._add_project(organization, {"login": {"oidcConfiguration": APPLICATION}})
+        found = self._add_project(organization, {"login": {"oidcConfiguration": OIDC_APPLICATION}})
         return str(found["login"]["oidcConfiguration"]["clientId"])
 
 
-class _GuestSetupBefore45(GuestSetup):
+class _UserChartSetupBefore45(UserChartSetup):
     """The set-up of a ZITADEL before 4.5, which has roles, projects and applications only in its first API."""
 
     def _grant(self, roles: list[str]) -> None:
-        with suppress(Exists):
-            json_of(self._post("/admin/v1/members", {"userId": NAME, "roles": roles}))
+        with suppress(AlreadyExists):
+            json_or_raise(self._post("/admin/v1/members", {"userId": SUITE_ID, "roles": roles}))
 
     def _add_application(self, organization: str) -> str:
         self._zitadel.headers["x-zitadel-orgid"] = organization
         projects = "/management/v1/projects"
-        project = self._get_or_create(projects, projects, {"name": NAME})
+        project = self._get_or_create(projects, projects, {"name": SUITE_ID})
         applications = f"{projects}/{project['id']}/apps"
-        wanted = {key: value for key, value in APPLICATION.items() if key != "applicationType"} | {"name": "login"}
+        wanted = {key: value for key, value in OIDC_APPLICATION.items() if key != "applicationType"} | {"name": "login"}
         return str(self._get_or_create(applications, f"{applications}/oidc", wanted)["oidcConfig"]["clientId"])
 
     def _get_or_create(self, collection: str, path: str, body: Json) -> Json:
         """Create an object unless it exists, and return it as its collection lists it."""
-        with suppress(Exists):
-            json_of(self._post(path, body))
+        with suppress(AlreadyExists):
+            json_or_raise(self._post(path, body))
         query = {"queries": [{"nameQuery": {"name": body["name"]}}]}
-        return dict(json_of(self._post(f"{collection}/_search", query))["result"][0])
+        return dict(json_or_raise(self._post(f"{collection}/_search", query))["result"][0])
 
 
-def guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> GuestSetup:
+def setup_for_user_chart(zitadel: httpx.Client, token: str, within_s: float) -> UserChartSetup:
     """Return the set-up that fits a ZITADEL's version."""
-    setup = GuestSetup(zitadel, token, within_s)
-    return _GuestSetupBefore45(zitadel, token, within_s) if setup.lacks_application_api() else setup
+    setup = UserChartSetup(zitadel, token, within_s)
+    return _UserChartSetupBefore45(zitadel, token, within_s) if setup.lacks_application_api() else setup
 
 
-def revoke(zitadel: httpx.Client, token: str, token_id: str) -> None:
+def revoke_token(zitadel: httpx.Client, token: str, token_id: str) -> None:
     """Remove a token of the login client with that token itself, unless it is invalid already; Refused otherwise."""
-    body = {"userId": NAME, "tokenId": token_id}
+    body = {"userId": SUITE_ID, "tokenId": token_id}
     headers = {"authorization": f"Bearer {token}"}
-    answer = zitadel.post(f"/zitadel.{USERS}/RemovePersonalAccessToken", json=body, headers=headers)
+    answer = zitadel.post(f"/zitadel.{USER_SERVICE}/RemovePersonalAccessToken", json=body, headers=headers)
     if answer.status_code != httpx.codes.UNAUTHORIZED:
-        json_of(answer)
+        json_or_raise(answer)
 
 
-def in_days(days: int) -> str:
+def timestamp_in_days(days: int) -> str:
     """Return a later time as ZITADEL takes it. Such times can be compared as text."""
     return f"{datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
 
@@ -344,7 +363,7 @@ def _login_name(number: int) -> str:
     return f"user-{number}@blinkchamber.test"
 
 
-def json_of(answer: httpx.Response) -> Json:
+def json_or_raise(answer: httpx.Response) -> Json:
     """Return the body of a successful answer; otherwise raise Exists or Refused."""
     if answer.is_success:
         return dict(answer.json())
@@ -355,15 +374,15 @@ def json_of(answer: httpx.Response) -> Json:
     exists = "already_exists" in text or (is_conflict and "already" in text.lower())
     procedure = answer.url.path.rpartition("/")[2]
     message = f"{procedure}: {answer.status_code} {text[:120]}"
-    raise Exists(message) if exists else Refused(message)
+    raise AlreadyExists(message) if exists else Refused(message)
 
 
 def main() -> None:
     """Set ZITADEL up through the edge; on failure, print one line and exit with code 2."""
     request = SetupRequest(**json.loads(sys.stdin.readline()))
     with (
-        https.client(request, request.edge, 443, host=identity.HOST, timeout=REQUEST_S) as zitadel,
-        https.client(request, request.edge, 8200, host=vault.HOST, timeout=REQUEST_S) as secrets,
+        https.client(request, request.edge, 443, host=identity.HOST, timeout=REQUEST_TIMEOUT_S) as zitadel,
+        https.client(request, request.edge, 8200, host=vault.HOST, timeout=REQUEST_TIMEOUT_S) as secrets,
     ):
         try:
             print(json.dumps(BlinkChamberSetup(request, zitadel, secrets).run()))

@@ -6,25 +6,25 @@ from blinkchamber.chart import chart_names
 from blinkchamber.cluster import generated
 from chaosblink.platforms.kubernetes.api import Api, Json
 
-VERSION = "/apis/cert-manager.io/v1"
-ISSUER = "vault-issuer"
+API_PATH = "/apis/cert-manager.io/v1"
+ISSUER_SECRET = "vault-issuer"
 """A Secret in each namespace with certificates: its issuer's login to Vault and the CA that it trusts."""
 NAMESPACES = sorted({namespace for namespace, _, _ in generated.CERTIFICATES})
 
 
-def wanted(api: Api, authority: str) -> list[Json]:
+def prepare_renewals(api: Api, authority: str) -> list[Json]:
     """Create the issuers' Secrets if possible, and return the certificates that cert-manager should renew.
 
     `authority` is the CA's certificate as PEM. The list is empty if cert-manager is not installed, or if Vault has
     not got the CA's key, which it gets when the platform is installed.
     """
-    if not generated.has_api_group(api, VERSION.removeprefix("/apis/")):
+    if not generated.has_api_group(api, API_PATH.removeprefix("/apis/")):
         return []
-    vault_has_ca_key = "ca.pem" in api.secret(*chart_names.VAULT_INIT)
+    vault_has_ca_key = "ca.pem" in api.secret(*chart_names.VAULT_INIT_SECRET)
     if vault_has_ca_key:
-        password = api.secret("blinkchamber", chart_names.SECRETS)["vault-certificates-password"]
+        password = api.secret("blinkchamber", chart_names.PASSWORDS_SECRET)["vault-certificates-password"]
         for namespace in NAMESPACES:
-            generated.put_secret(api, namespace, ISSUER, {"secret-id": password, "ca.crt": authority.encode()})
+            generated.put_secret(api, namespace, ISSUER_SECRET, {"secret-id": password, "ca.crt": authority.encode()})
     if not _has_issuers(api):
         return []
     return [
@@ -33,14 +33,14 @@ def wanted(api: Api, authority: str) -> list[Json]:
     ]
 
 
-def trust(api: Api, authorities: bytes) -> None:
+def make_issuers_trust(api: Api, authorities: bytes) -> None:
     """Make the issuers, if there are any, trust these CAs (PEM)."""
     if not _has_issuers(api):
         return
     for namespace in NAMESPACES:
-        generated.put_secret(api, namespace, ISSUER, {"ca.crt": authorities})
+        generated.put_secret(api, namespace, ISSUER_SECRET, {"ca.crt": authorities})
 
 
 def _has_issuers(api: Api) -> bool:
     """Return whether the issuers' Secrets exist; they are created together, so one is enough."""
-    return generated.secret_or_none(api, NAMESPACES[-1], ISSUER) is not None
+    return generated.secret_or_none(api, NAMESPACES[-1], ISSUER_SECRET) is not None

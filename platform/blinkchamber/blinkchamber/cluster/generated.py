@@ -16,9 +16,9 @@ from itertools import chain
 from cryptography import x509
 
 from blinkchamber.chart import chart_names, secret_files
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.chart.chart_names import EDGE_HOST
-from blinkchamber.components import ALL, identity, vault
+from blinkchamber.components import COMPONENT_CLASSES, identity, vault
 from blinkchamber.components.edge import Edge
 from blinkchamber.components.postgresql import PASSWORDS
 from blinkchamber.locations import CHART
@@ -27,15 +27,15 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.names import NAMESPACE
 from chaosblink.system import yaml_files
 
-WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
-WEBHOOK = f"{WEBHOOKS}/{chart_names.INJECTOR}"
-SECRET, CA = chart_names.SECRETS, chart_names.CA
-TLS = "kubernetes.io/tls"
+WEBHOOKS_PATH = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
+INJECTOR_WEBHOOK_PATH = f"{WEBHOOKS_PATH}/{chart_names.INJECTOR_DEPLOYMENT}"
+SECRET, CA = chart_names.PASSWORDS_SECRET, chart_names.CA_CONFIG_MAP
+TLS_SECRET_TYPE = "kubernetes.io/tls"
 """The type of a Secret with a certificate."""
-VALUES = yaml_files.read_yaml(CHART / "values.yaml")
-SERVERS: dict[str, Json] = {
+CHART_DEFAULTS = yaml_files.read_yaml(CHART / "values.yaml")
+OPTIONAL_SERVERS: dict[str, Json] = {
     name: {"namespace": "blinkchamber", "secrets": (), "hosts": (), **entry}
-    for name, entry in VALUES["servers"].items()
+    for name, entry in CHART_DEFAULTS["servers"].items()
 }
 """Additional servers: their entries list their secrets and the host names for their certificates."""
 
@@ -56,7 +56,7 @@ _CORE_SECRETS: dict[str, tuple[str, ...]] = {
     ),
     "database": (
         *PASSWORDS,
-        *(f"{name}-password" for name in VALUES["postgresql-ha"]["databases"]),
+        *(f"{name}-password" for name in CHART_DEFAULTS["postgresql-ha"]["databases"]),
         "repmgr-password",
         "redis-password",
     ),
@@ -66,7 +66,7 @@ _CORE_SECRETS: dict[str, tuple[str, ...]] = {
     "mail": (),
     "chaosblink": (
         # The secrets with which the suite asks each kind of server for its role.
-        *(name for kind in ALL.values() for name in kind.question.needs if name != CA_FILE),
+        *(name for kind in COMPONENT_CLASSES.values() for name in kind.question.needs if name != CA_FILE),
         "postgres-password",
         "zitadel-password",
         "user-password",
@@ -79,7 +79,7 @@ _CORE_SECRETS: dict[str, tuple[str, ...]] = {
 SECRETS_BY_NAMESPACE = {
     namespace: (
         *names,
-        *{name for entry in SERVERS.values() if entry["namespace"] == namespace for name in entry["secrets"]},
+        *{name for entry in OPTIONAL_SERVERS.values() if entry["namespace"] == namespace for name in entry["secrets"]},
     )
     for namespace, names in _CORE_SECRETS.items()
 }
@@ -90,7 +90,7 @@ LIFETIME = datetime.timedelta(days=397)
 RENEW_BEFORE = datetime.timedelta(days=30)
 """A CA that expires sooner than this is replaced."""
 
-SERVICES = {
+DATABASE_SERVICE_NAMES = {
     "postgresql": ("*.postgresql-ha-postgresql",),
     "pgpool": ("*.postgresql-ha-pgpool-headless", "postgresql-ha-pgpool"),
     "redis": ("*.redis-masters", "*.redis-replicas", "redis-master"),
@@ -111,12 +111,16 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
     ),
     *(
         ("database", f"{server}-tls", (server, EDGE_HOST, *(f"{name}.database.svc.cluster.local" for name in services)))
-        for server, services in SERVICES.items()
+        for server, services in DATABASE_SERVICE_NAMES.items()
     ),
     ("identity", "identity-tls", ("identity", identity.HOST)),
     ("blinkchamber", "injector-tls", ("vault-agent-injector-svc.blinkchamber.svc",)),
     ("ingress", "edge-tls", (*Edge.certificate, "edge.ingress.svc")),
-    *((entry["namespace"], f"{name}-tls", tuple(entry["hosts"])) for name, entry in SERVERS.items() if entry["hosts"]),
+    *(
+        (entry["namespace"], f"{name}-tls", tuple(entry["hosts"]))
+        for name, entry in OPTIONAL_SERVERS.items()
+        if entry["hosts"]
+    ),
 )
 """Namespace, Secret and the names in the certificate, which cannot contain pods' changing addresses."""
 
@@ -129,7 +133,7 @@ def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
         values |= data or {}
     # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
     is_new_platform = "login-client-token" not in values
-    fresh = secret_files.fresh(chain(*SECRETS_BY_NAMESPACE.values()), generated_ids and is_new_platform)
+    fresh = secret_files.generate(chain(*SECRETS_BY_NAMESPACE.values()), generated_ids and is_new_platform)
     values = fresh | values
     created = 0
     for namespace, names in SECRETS_BY_NAMESPACE.items():
@@ -139,8 +143,8 @@ def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
         if missing:
             put_secret(api, namespace, SECRET, missing)
     # The Job that sets up Vault stores its keys in this Secret. It may only update it, so we create it empty.
-    if secret_or_none(api, *chart_names.VAULT_INIT) is None:
-        put_secret(api, *chart_names.VAULT_INIT, {})
+    if secret_or_none(api, *chart_names.VAULT_INIT_SECRET) is None:
+        put_secret(api, *chart_names.VAULT_INIT_SECRET, {})
     return created
 
 
@@ -153,12 +157,12 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     authority = _authority_in_use(api)
     if authority and all(secret_or_none(api, namespace, name) for namespace, name, _ in CERTIFICATES):
         return authority, False
-    vault_gets_key = renewed and not secret_or_none(api, *chart_names.VAULT_INIT)  # empty until Vault is set up
-    new_authority = Authority("blinkchamber", LIFETIME, renewed=vault_gets_key)
+    vault_gets_key = renewed and not secret_or_none(api, *chart_names.VAULT_INIT_SECRET)  # empty until Vault is set up
+    new_authority = CertificateAuthority("blinkchamber", LIFETIME, renewed=vault_gets_key)
     for namespace, name, names in CERTIFICATES:
-        put_secret(api, namespace, name, new_authority.files(["127.0.0.1"], list(names)), TLS)
+        put_secret(api, namespace, name, new_authority.files(["127.0.0.1"], list(names)), TLS_SECRET_TYPE)
     if vault_gets_key:
-        put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": new_authority.with_key()})
+        put_secret(api, *chart_names.VAULT_INIT_SECRET, {"ca.pem": new_authority.with_key()})
     pem = new_authority.certificate().decode()
     for namespace in SECRETS_BY_NAMESPACE:
         put_ca(api, namespace, pem)
@@ -167,7 +171,7 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
 
 def _authority_in_use(api: Api) -> str | None:
     """Return the CA (PEM) if all namespaces have the same one and it does not expire soon; otherwise None."""
-    copies = {_ca(api, namespace) for namespace in SECRETS_BY_NAMESPACE}
+    copies = {_read_ca(api, namespace) for namespace in SECRETS_BY_NAMESPACE}
     if len(copies) != 1 or None in copies:
         return None
     pem = copies.pop() or ""
@@ -197,7 +201,7 @@ def put_secret(api: Api, namespace: str, name: str, values: dict[str, bytes], ki
     api.put(f"{CORE}/namespaces/{namespace}/secrets", {"metadata": _metadata(name), "data": data, "type": kind})
 
 
-def _ca(api: Api, namespace: str) -> str | None:
+def _read_ca(api: Api, namespace: str) -> str | None:
     try:
         return api.config_map(namespace, CA).get("ca.crt")
     except NotFound:
@@ -213,14 +217,14 @@ def put_webhook_ca(api: Api, bundle: str) -> None:
     """Make the API server trust the injector under these CAs (PEM in base64); no error without its webhook."""
     webhook = {"name": "vault.hashicorp.com", "clientConfig": {"caBundle": bundle}}
     with suppress(NotFound):
-        api.ask("change the CA of the injector's webhook", WEBHOOK, "PATCH", {"webhooks": [webhook]})
+        api.ask("change the CA of the injector's webhook", INJECTOR_WEBHOOK_PATH, "PATCH", {"webhooks": [webhook]})
 
 
-def bundle_in_use(api: Api) -> str:
+def ca_bundle_in_use(api: Api) -> str:
     """Return the CAs that are trusted now, as the chart's `tls.caBundle`; empty if there are none."""
-    return base64.b64encode((_ca(api, NAMESPACE) or "").encode()).decode()
+    return base64.b64encode((_read_ca(api, NAMESPACE) or "").encode()).decode()
 
 
 def _metadata(name: str) -> Json:
-    labels = dict([chart_names.PART_OF, ("app.kubernetes.io/managed-by", "chaosblink")])
+    labels = dict([chart_names.PART_OF_LABEL, ("app.kubernetes.io/managed-by", "chaosblink")])
     return {"name": name, "labels": labels}

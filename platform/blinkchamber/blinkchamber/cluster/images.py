@@ -9,26 +9,26 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from blinkchamber.chart import vault_program, zitadel_program
-from blinkchamber.chart.chart_values import complete
-from blinkchamber.cluster.release import values as release_values
+from blinkchamber.chart.chart_values import with_chart_defaults
+from blinkchamber.cluster.release import values_for_release
 
 
-def variables(
+def build_variables(
     context: str, overrides: tuple[str, ...], progress: Callable[[str], None] = lambda _: None
 ) -> dict[str, str]:
     """Return the variables of those scripts: the images to leave out, and the paths of the programs to pack."""
-    values = complete(release_values(context, overrides, None))
+    values = with_chart_defaults(values_for_release(context, overrides, None))
     programs = {
         "ZITADEL": zitadel_program.for_image(values, progress),
         "HASHICORP_VAULT": vault_program.choose(values, progress),
     }
     paths = {name: str(path or "") for name, path in programs.items()}
-    return {"LEFT_OUT": " ".join(unused(context, overrides)), **paths}
+    return {"LEFT_OUT": " ".join(unused_images(context, overrides)), **paths}
 
 
-def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
+def unused_images(context: str, overrides: tuple[str, ...]) -> list[str]:
     """Return the images of servers that are switched off, not for clusters, or part of another image."""
-    wanted = complete(release_values(context, overrides, None))
+    wanted = with_chart_defaults(values_for_release(context, overrides, None))
     used = set(wanted["images"])  # the core's images are always needed
     for name, server in wanted["servers"].items():
         is_enabled = wanted.get(server.get("part", ""), {}).get("enabled", True)

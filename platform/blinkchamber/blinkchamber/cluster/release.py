@@ -1,8 +1,8 @@
 """The Helm release `blinkchamber`: installs, upgrades, rolls back, uninstalls and tests it on the selected cluster.
 
-`chosen` values are those that we pass to Helm, and `complete` adds the chart's defaults. `laid_over(a, b)` merges
-values, and `b` wins. `within` is a time in seconds. The stand-in is our imitation of ZITADEL, which runs unless
-`runs_program` is true.
+`chosen` values are those that we pass to Helm, and `with_chart_defaults` adds the chart's defaults.
+`merge_keeping_nulls(a, b)` merges values, and `b` wins. `within` is a time in seconds. The stand-in is our imitation of
+ZITADEL, which runs unless `runs_real_zitadel` is true.
 """
 
 from __future__ import annotations
@@ -18,15 +18,27 @@ from typing import Any
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.capacity import fitting, summary, this_machine
-from blinkchamber.chart.chart_names import is_kind
-from blinkchamber.chart.chart_values import cheap, complete, laid_over, overridden, security_of, with_text_variables
-from blinkchamber.chart.zitadel_clients import needs_set_up
-from blinkchamber.chart.zitadel_program import refuse_unfit
+from blinkchamber.chart.capacity import describe_fit, this_machine, values_for_fitting_parts
+from blinkchamber.chart.chart_names import is_kind_context
+from blinkchamber.chart.chart_values import (
+    apply_overrides,
+    cheap_security_values,
+    merge_keeping_nulls,
+    security_values_of,
+    with_chart_defaults,
+    with_env_as_text,
+)
+from blinkchamber.chart.zitadel_clients import identity_needs_set_up
+from blinkchamber.chart.zitadel_program import refuse_values_unfit_for_zitadel
 from blinkchamber.cluster import cert_manager, generated, vault_product, zitadel
-from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
+from blinkchamber.cluster.release_listing import (
+    RELEASE_SELECTOR,
+    describe_unready_pods,
+    release_pods,
+    release_workloads,
+)
 from blinkchamber.cluster.values import take_over_fields
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.locations import CHART
@@ -44,15 +56,15 @@ Progress = Callable[[str], None]
 RELEASE = chart_names.RELEASE
 NAMESPACE = "blinkchamber"
 KIND = "kind"
-WITHIN_S = 600
+HELM_TIMEOUT_S = 600
 """Timeout of an installation or upgrade in seconds; with local images on two cores it takes a fraction of this."""
-WEBHOOK = "blinkchamber/templates/injector-webhook.yaml"
+WEBHOOK_TEMPLATE = "blinkchamber/templates/injector-webhook.yaml"
 """The template of the Vault Agent Injector's webhook."""
-WEBHOOKS = generated.WEBHOOKS
+WEBHOOKS = generated.WEBHOOKS_PATH
 POD_SECURITY = "pod-security.kubernetes.io/enforce"
 
 
-def images(file: Path) -> dict[str, Any]:
+def image_values(file: Path) -> dict[str, Any]:
     """Return the values from an images.env (`name=repository:tag` lines); ignore names that the chart does not use."""
     try:
         lines = text_files.read_text(file).splitlines()
@@ -73,14 +85,18 @@ def images(file: Path) -> dict[str, Any]:
 
 def default_values(context: str, zitadel: bool = False) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
-    if not is_kind(context):
+    if not is_kind_context(context):
         return {}
-    of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))  # `cheap`: lighter security
-    parts_that_fit = fitting(KIND, this_machine(), zitadel)
-    return laid_over(of_kind, parts_that_fit)
+    of_kind = merge_keeping_nulls(
+        cheap_security_values(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml")
+    )  # `cheap_security_values`: lighter security
+    parts_that_fit = values_for_fitting_parts(KIND, this_machine(), zitadel)
+    return merge_keeping_nulls(of_kind, parts_that_fit)
 
 
-def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
+def values_for_release(
+    context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False
+) -> dict[str, Any]:
     """Return the values for the chart: the usual ones, the images, then the overrides.
 
     For an upgrade the usual ones are omitted, because they must not override values given earlier. PlatformError if the
@@ -88,15 +104,15 @@ def values(context: str, overrides: tuple[str, ...], images_file: Path | None, u
     """
     chosen: dict[str, Any] = {}
     if not upgrade:
-        chosen = default_values(context, zitadel=runs_program(overridden({}, overrides)))
+        chosen = default_values(context, zitadel=runs_real_zitadel(apply_overrides({}, overrides)))
     if images_file:
-        chosen = laid_over(chosen, images(images_file))
-    chosen = with_text_variables(overridden(chosen, overrides))
-    complete(chosen)  # only to check them
+        chosen = merge_keeping_nulls(chosen, image_values(images_file))
+    chosen = with_env_as_text(apply_overrides(chosen, overrides))
+    with_chart_defaults(chosen)  # only to check them
     return chosen
 
 
-def rendered(chosen: dict[str, Any], ending: str = ".yaml") -> list[Json]:
+def render_chart(chosen: dict[str, Any], ending: str = ".yaml") -> list[Json]:
     """Return the chart's objects for these values, from the templates whose path has this ending."""
     with _helm_errors("rendering the chart"):
         texts = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE)
@@ -111,13 +127,13 @@ class Release:
         self._progress = progress
         self._helm = helm.Helm(context, NAMESPACE, RELEASE)
 
-    def install(self, chosen: dict[str, Any], allow_chaos: bool = False, within: int = WITHIN_S) -> None:
+    def install(self, chosen: dict[str, Any], allow_chaos: bool = False, within: int = HELM_TIMEOUT_S) -> None:
         """Create namespaces, secrets and certificates, install the chart, and wait until all pods are ready.
 
         A failed first installation is removed and retried; volumes and secrets of an earlier one are reused.
         `allow_chaos` labels the namespaces for chaos (a kind cluster's always are). `within` is in seconds.
         """
-        refuse_unfit(complete(chosen))
+        refuse_values_unfit_for_zitadel(with_chart_defaults(chosen))
         status = self.helm_status()
         if status == "deployed":
             raise PlatformError(f"{RELEASE} is installed on {self.api.cluster}: use upgrade, or uninstall it first")
@@ -125,15 +141,15 @@ class Release:
             self._progress(f"an earlier installation is {status}: removed first")
             with self._helm_action("uninstall") as client:
                 client.uninstall(within=120)
-        if is_kind(self.api.cluster):
-            self._progress(summary(KIND, this_machine(), complete(chosen)))
-        chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
+        if is_kind_context(self.api.cluster):
+            self._progress(describe_fit(KIND, this_machine(), with_chart_defaults(chosen)))
+        chosen = merge_keeping_nulls(chosen, self.prepare(chosen, allow_chaos))
         chosen = vault_product.with_product(self.api, chosen)
         self._apply_webhook(chosen)
         with self._helm_action("install") as client:
             client.install(CHART, chosen, within)
-        if needs_set_up(complete(chosen)):
-            self._set_up_identity(complete(chosen), within)
+        if identity_needs_set_up(with_chart_defaults(chosen)):
+            self._set_up_identity(with_chart_defaults(chosen), within)
 
     def _set_up_identity(self, values: dict[str, Any], within: int) -> None:
         zitadel.keep_admin_token(self.api)
@@ -144,10 +160,10 @@ class Release:
 
         `chosen` are the values of the planned installation, which determine whether Vault renews the certificates.
         """
-        self._create_namespaces(allow_chaos or is_kind(self.api.cluster))
+        self._create_namespaces(allow_chaos or is_kind_context(self.api.cluster))
         return self._ensure_generated(chosen)
 
-    def upgrade(self, chosen: dict[str, Any], within: int = WITHIN_S) -> None:
+    def upgrade(self, chosen: dict[str, Any], within: int = HELM_TIMEOUT_S) -> None:
         """Upgrade to the local chart and its defaults, with the values given earlier and `chosen` on top.
 
         Helm's --reuse-values would keep the deployed chart's defaults, so new defaults would have no effect. Only
@@ -155,28 +171,30 @@ class Release:
         """
         if not self.helm_status():
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
-        deployed_security = security_of(self.all_values())
-        before = laid_over(laid_over(default_values(self.api.cluster), deployed_security), self.chosen_values())
-        chosen = with_text_variables(laid_over(before, chosen))
+        deployed_security = security_values_of(self.all_values())
+        before = merge_keeping_nulls(
+            merge_keeping_nulls(default_values(self.api.cluster), deployed_security), self.chosen_values()
+        )
+        chosen = with_env_as_text(merge_keeping_nulls(before, chosen))
         # An empty `vault.product`, as in a copy of values.yaml, must not turn HashiCorp Vault into OpenBao.
-        if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):
-            chosen = laid_over(chosen, {"vault": {"product": "vault"}})
+        if is_hashicorp(before) and not with_chart_defaults(chosen)["vault"].get("product"):
+            chosen = merge_keeping_nulls(chosen, {"vault": {"product": "vault"}})
         _refuse_impossible_upgrade(before, chosen)
-        chosen = laid_over(chosen, self._ensure_generated(chosen))
-        take_over_fields(Applier(self.api), rendered(chosen))
+        chosen = merge_keeping_nulls(chosen, self._ensure_generated(chosen))
+        take_over_fields(Applier(self.api), render_chart(chosen))
         with self._helm_action("upgrade") as client:
             client.upgrade(CHART, chosen, within)
         # Only for ZITADEL itself: if an earlier release installed a stand-in, Vault lacks the role for the set-up.
-        if runs_program(chosen):
-            self._set_up_identity(complete(chosen), within)
+        if runs_real_zitadel(chosen):
+            self._set_up_identity(with_chart_defaults(chosen), within)
 
-    def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
+    def rollback(self, revision: int | None = None, within: int = HELM_TIMEOUT_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
         self.helm_status()  # refuses a release of another chart
-        take_over_fields(Applier(self.api), rendered(self.chosen_values(revision)))
+        take_over_fields(Applier(self.api), render_chart(self.chosen_values(revision)))
         earlier_values = self.chosen_values(revision or max(1, self.revision() - 1))
         earlier_ca = earlier_values.get("tls", {}).get("caBundle")
-        current_ca = generated.bundle_in_use(self.api)
+        current_ca = generated.ca_bundle_in_use(self.api)
         if not earlier_ca or current_ca in ("", earlier_ca):
             self._roll_back(revision, within)
             return
@@ -200,7 +218,7 @@ class Release:
             client.uninstall(within)
         with suppress(NotFound):  # Helm leaves the pod of its test
             self.api.ask("delete the test's pod", f"{CORE}/namespaces/database/pods/platform-test", "DELETE")
-        wait_or_fail(lambda: not pods(self.api), within, "no pod is left", every=0.5)
+        wait_or_fail(lambda: not release_pods(self.api), within, "no pod is left", every=0.5)
         if purge:
             self._purge(within)
 
@@ -253,15 +271,15 @@ class Release:
 
     def workloads(self) -> list[Workload]:
         """Return all workloads with their wanted and ready pods."""
-        return workloads(self.api)
+        return release_workloads(self.api)
 
     def unready(self) -> list[str]:
         """Return a line for each pod that is not ready."""
-        return unready(self.api)
+        return describe_unready_pods(self.api)
 
     def _ensure_generated(self, chosen: dict[str, Any]) -> dict[str, Any]:
         """Create missing secrets and certificates, and return the values below `tls` that refer to them."""
-        all_values = complete(chosen)
+        all_values = with_chart_defaults(chosen)
         # whether Vault renews the certificates
         renewed = all(
             part["enabled"] for part in (all_values["certificates"], all_values["vault"], all_values["vault"]["setup"])
@@ -274,7 +292,9 @@ class Release:
         new_secrets = generated.ensure_secrets(self.api, bool(generates_ids))
         authority, created = generated.ensure_certificates(self.api, renewed)
         self._progress(f"secrets: {new_secrets} made; certificates: {'made' if created else 'kept'}")
-        certificates = cert_manager.wanted(self.api, authority) if renewed and all_values["tls"]["certManager"] else []
+        certificates = (
+            cert_manager.prepare_renewals(self.api, authority) if renewed and all_values["tls"]["certManager"] else []
+        )
         bundle = base64.b64encode(authority.encode()).decode()
         before = all_values["tls"]
         # A new checksum restarts the servers. They need no restart for a renewed CA, which they read by themselves.
@@ -286,7 +306,9 @@ class Release:
     def _create_namespaces(self, allow_chaos: bool) -> None:
         """Create the missing namespaces. One that the user has made keeps its Pod Security level, and is not purged."""
         for name in generated.SECRETS_BY_NAMESPACE:
-            labels = dict([chart_names.PART_OF]) if name == names.NAMESPACE else self._labels_for(name, allow_chaos)
+            labels = (
+                dict([chart_names.PART_OF_LABEL]) if name == names.NAMESPACE else self._labels_for(name, allow_chaos)
+            )
             self.api.put(f"{CORE}/namespaces", {"metadata": {"name": name, "labels": labels}})
 
     def _labels_for(self, namespace: str, allow_chaos: bool) -> dict[str, str]:
@@ -295,8 +317,8 @@ class Release:
         try:
             self.api.namespace(namespace)
         except NotFound:
-            level = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"
-            labels = dict([chart_names.PART_OF, (POD_SECURITY, level)])
+            level = "baseline" if namespace in chart_names.NAMESPACES_ALLOWING_ROOT.values() else "restricted"
+            labels = dict([chart_names.PART_OF_LABEL, (POD_SECURITY, level)])
         return labels | ({names.CHAOS_LABEL: names.ALLOWED} if allow_chaos else {})
 
     def _apply_webhook(self, chosen: dict[str, Any]) -> None:
@@ -305,7 +327,7 @@ class Release:
         Pods are injected only at creation, and Helm creates webhooks last, when identity pods exist without secrets.
         """
         owner = {"meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": NAMESPACE}
-        for webhook in rendered(chosen, WEBHOOK):
+        for webhook in render_chart(chosen, WEBHOOK_TEMPLATE):
             webhook["metadata"]["annotations"] = owner
             self.api.put(WEBHOOKS, webhook)
 
@@ -317,7 +339,7 @@ class Release:
 
         def report() -> None:
             with suppress(PlatformError):  # the API server may be busy; the action itself reports problems
-                ready = {each.name: each for each in workloads(self.api) if each.whole}
+                ready = {each.name: each for each in release_workloads(self.api) if each.whole}
                 for name in ready.keys() - reported:
                     passed = f"{time.monotonic() - began:.1f} s"
                     self._progress(f"{name} {ready[name].ready}/{ready[name].wanted} ready after {passed}")
@@ -331,7 +353,7 @@ class Release:
 
     def _purge(self, within: float) -> None:
         def remaining() -> list[str]:
-            listed = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=PART_OF)
+            listed = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=RELEASE_SELECTOR)
             return [each["metadata"]["name"] for each in listed["items"] if _is_ours(each["metadata"])]
 
         for name in remaining():
@@ -363,7 +385,7 @@ def _refuse_impossible_upgrade(before: dict[str, Any], chosen: dict[str, Any]) -
             "vault.product cannot be changed, because neither product can unseal the other's data: "
             "install a new platform with it"
         )
-    if runs_program(chosen) != runs_program(before):
+    if runs_real_zitadel(chosen) != runs_real_zitadel(before):
         raise PlatformError(
             "zitadel.program cannot be added or removed, because ZITADEL and its stand-in cannot read each other's "
             "database: install a new platform with it"
@@ -378,7 +400,7 @@ def _is_ours(namespace: Json) -> bool:
 
 def _shared_settings(chosen: dict[str, Any]) -> set[tuple[str, bool]]:
     """Return the settings on which all running servers must agree, each with its key."""
-    all_values = complete(chosen)
+    all_values = with_chart_defaults(chosen)
     tls = bool(all_values["tls"].get("everywhere"))
     return {("tls.everywhere", tls), ("redis.sentinel.auth", sentinels_have_password(all_values))}
 

@@ -16,23 +16,23 @@ from typing import Any
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import layouts, watched
 from blinkchamber.cluster.layouts import PodLayout
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, ApiUnavailable, Json
 from chaosblink.platforms.kubernetes.listing import Listing, Member, Workload, is_pod_ready, why_not_ready
 from chaosblink.platforms.kubernetes.listing import workload_status as readiness
 
-PORTS = {name: kind.port for name, kind in ALL.items()}
+DEFAULT_PORTS = {name: kind.port for name, kind in COMPONENT_CLASSES.items()}
 """Each component's port, unless its container declares another."""
-NOWHERE = "127.255.255.254"
+REFUSING_ADDRESS = "127.255.255.254"
 """Address of instances without one: nothing listens there, so connections are refused immediately."""
-PART_OF = "=".join(chart_names.PART_OF)
+RELEASE_SELECTOR = "=".join(chart_names.PART_OF_LABEL)
 WORKLOADS_FRESH_S = 2.0
 """Seconds for which the list of workloads is reused."""
 
 
 @lru_cache(maxsize=4)
-def namespaces(api: Api) -> tuple[str, ...]:
+def platform_namespaces(api: Api) -> tuple[str, ...]:
     """Return the platform's namespaces; those added by later releases only if the caller can read them."""
     return tuple(
         name
@@ -60,15 +60,17 @@ class ReleaseListing(Listing):
         self._workloads_read_at = -WORKLOADS_FRESH_S
 
     def _read(self) -> list[Member]:
-        return [member for namespace in namespaces(self._api) for member in self._members_in(namespace)]
+        return [member for namespace in platform_namespaces(self._api) for member in self._members_in(namespace)]
 
     def _members_in(self, namespace: str) -> Iterator[Member]:
-        listed = watched.items(self._api, f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
+        listed = watched.cached_list(
+            self._api, f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods"
+        )
         pods = {pod["metadata"]["name"]: pod for pod in listed}
         for workload in self._workloads_in(namespace):
             layout = layouts.layout_for(workload["spec"]["template"]["metadata"].get("labels", {}))
             component = layout.component
-            if component not in PORTS:
+            if component not in DEFAULT_PORTS:
                 continue
             name = workload["metadata"]["name"]
             replicas = _replicas(workload)
@@ -89,7 +91,7 @@ class ReleaseListing(Listing):
 
     def _workloads_in(self, namespace: str) -> list[Json]:
         if time.monotonic() - self._workloads_read_at >= WORKLOADS_FRESH_S:
-            self._workloads = {one: self._read_workloads(one) for one in namespaces(self._api)}
+            self._workloads = {one: self._read_workloads(one) for one in platform_namespaces(self._api)}
             self._workloads_read_at = time.monotonic()
         return self._workloads[namespace]
 
@@ -97,7 +99,7 @@ class ReleaseListing(Listing):
         found: list[Json] = []
         for kind, path in WORKLOADS.items():
             what = f"list {kind}s in namespace {namespace}"
-            items = watched.items(self._api, what, f"{APPS}/namespaces/{namespace}/{path}")
+            items = watched.cached_list(self._api, what, f"{APPS}/namespaces/{namespace}/{path}")
             found += [{**item, "kind": kind} for item in items]  # the items of a list lack their kind
         return found
 
@@ -125,7 +127,7 @@ def _pods_of_deployment(
 def _instance(name: str, layout: PodLayout, ordinal: int, pod: Json | None) -> Instance:
     status: dict[str, Any] = (pod or {}).get("status") or {}
     spec: dict[str, Any] = (pod or {}).get("spec") or {}
-    address = status.get("podIP") or NOWHERE
+    address = status.get("podIP") or REFUSING_ADDRESS
     return Instance(name, layout.component, ordinal, address, _port(layout, spec), spec.get("nodeName") or "")
 
 
@@ -133,29 +135,29 @@ def _port(layout: PodLayout, spec: dict[str, Any]) -> int:
     """Return the usual port if the container declares it or none; otherwise the first one that it declares."""
     containers = [container for container in spec.get("containers", []) if container["name"] == layout.container]
     declared = [int(port["containerPort"]) for container in containers for port in container.get("ports", [])]
-    usual = PORTS[layout.component]
+    usual = DEFAULT_PORTS[layout.component]
     return usual if usual in declared or not declared else declared[0]
 
 
-def workloads(api: Api) -> list[Workload]:
+def release_workloads(api: Api) -> list[Workload]:
     """Return all workloads of the release, sorted by namespace and name."""
     items = [
         item
         for kind in WORKLOADS.values()
-        for item in api.ask("list workloads", f"{APPS}/{kind}", labelSelector=PART_OF)["items"]
+        for item in api.ask("list workloads", f"{APPS}/{kind}", labelSelector=RELEASE_SELECTOR)["items"]
     ]
     return sorted(map(readiness, items), key=lambda each: (each.namespace, each.name))
 
 
-def pods(api: Api) -> list[Json]:
+def release_pods(api: Api) -> list[Json]:
     """Return all pods of the release in all namespaces."""
-    return list(api.ask("list pods", f"{CORE}/pods", labelSelector=PART_OF)["items"])
+    return list(api.ask("list pods", f"{CORE}/pods", labelSelector=RELEASE_SELECTOR)["items"])
 
 
-def unready(api: Api) -> list[str]:
+def describe_unready_pods(api: Api) -> list[str]:
     """Return a line for each pod that is neither ready nor finished, with namespace and reason."""
     return [
         f"{pod['metadata']['namespace']}/{why_not_ready(pod)}"
-        for pod in pods(api)
+        for pod in release_pods(api)
         if pod["status"].get("phase") != "Succeeded" and not is_pod_ready(pod)
     ]

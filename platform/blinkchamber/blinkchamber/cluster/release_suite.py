@@ -20,7 +20,7 @@ import yaml
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import values
-from blinkchamber.cluster.release_listing import namespaces
+from blinkchamber.cluster.release_listing import platform_namespaces
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE
@@ -33,28 +33,28 @@ from chaosblink.platforms.kubernetes.manifests import Applier, metadata_in_suite
 from chaosblink.system import subject
 from chaosblink.system.environment import SUMMARY_FOLLOWS, WORKER_PODS
 
-NAMES = {
+TEMPLATE_VARIABLES = {
     "platform_namespaces": list(chart_names.PLATFORM_NAMESPACES),
-    "secrets": chart_names.SECRETS,
-    "ca": chart_names.CA,
+    "secrets": chart_names.PASSWORDS_SECRET,
+    "ca": chart_names.CA_CONFIG_MAP,
     "conformance": chart_names.CONFORMANCE_ACCOUNT,
-    "stranger": chart_names.STRANGER,
-    "identity": chart_names.IDENTITY,
-    "injector": chart_names.INJECTOR,
+    "stranger": chart_names.UNPRIVILEGED_TEST_POD,
+    "identity": chart_names.IDENTITY_DEPLOYMENT,
+    "injector": chart_names.INJECTOR_DEPLOYMENT,
     "variables": {chart_names.NODE_DRIVER_VARIABLE: ""},
     "volumes": {
-        "secrets": {"secret": {"secretName": chart_names.SECRETS, "defaultMode": 0o400}},
-        "ca": {"configMap": {"name": chart_names.CA}},
-        "values": {"configMap": {"name": chart_names.VALUES}},
+        "secrets": {"secret": {"secretName": chart_names.PASSWORDS_SECRET, "defaultMode": 0o400}},
+        "ca": {"configMap": {"name": chart_names.CA_CONFIG_MAP}},
+        "values": {"configMap": {"name": chart_names.VALUES_CONFIG_MAP}},
         "tmp": {"emptyDir": {}},
     },
 }
 """The variables of all templates."""
 
 
-def render(template: str, **variables: Any) -> list[Json]:
+def render_template(template: str, **variables: Any) -> list[Json]:
     """Return the objects of a file in `templates`, or of one of the engine's."""
-    return manifests.render(template, Path(__file__).with_name("templates"), **NAMES | variables)
+    return manifests.render(template, Path(__file__).with_name("templates"), **TEMPLATE_VARIABLES | variables)
 
 
 def config_map(name: str, content: dict[str, str]) -> dict[str, Any]:
@@ -62,9 +62,9 @@ def config_map(name: str, content: dict[str, str]) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata_in_suite(name), "data": content}
 
 
-def guard(api: Api) -> None:
+def require_chaos_allowed(api: Api) -> None:
     """Raise PlatformError unless all namespaces of the platform exist and have the label that allows chaos."""
-    for namespace in namespaces(api):
+    for namespace in platform_namespaces(api):
         try:
             labels = api.namespace(namespace)["metadata"].get("labels", {})
         except NotFound:
@@ -79,7 +79,7 @@ def guard(api: Api) -> None:
             )
 
 
-def command_options(name: str) -> str:
+def cluster_selection_options(name: str) -> str:
     """Return the options that select this cluster; in a pod of the suite, those of the user who started it."""
     if names.in_pod():
         return os.environ.get("CHAOSBLINK_OPTIONS", "")
@@ -92,40 +92,44 @@ def command_options(name: str) -> str:
     return " ".join(options)
 
 
-def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) -> None:
+def allow_chaos(api: Api, image: str, options: str, nightly: str, progress: Progress) -> None:
     """Label the platform's namespaces, install accounts, roles and agents, and wait until all agents are ready.
 
     `nightly` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot continue.
     """
     _, nodes = reserved_and_other_nodes(api)
     tls, certificate = agent_certificates.as_secrets()
-    cluster = {"nodes": nodes, "platform_namespaces": namespaces(api), "openshift": api.is_openshift()}
-    suite_namespace, *others = render("release", image=image, certificate=certificate, **cluster)
+    cluster = {"nodes": nodes, "platform_namespaces": platform_namespaces(api), "openshift": api.is_openshift()}
+    suite_namespace, *others = render_template("release", image=image, certificate=certificate, **cluster)
     objects = [*tls, *others]
     if nightly:
-        objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))
+        objects += render_template(
+            "nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder="")
+        )
     applier = Applier(api)
     daemons = agent_placement.daemon_set(objects)
-    with all_or_nothing(api, objects, namespaces(api)):  # undoes the changes after a failure
-        for namespace in namespaces(api):
-            _label(api, namespace)
+    with all_or_nothing(api, objects, platform_namespaces(api)):  # undoes the changes after a failure
+        for namespace in platform_namespaces(api):
+            _label_for_chaos(api, namespace)
         applier.apply([suite_namespace])
         applier.apply([each for each in objects if each is not daemons])
         drop_refused_priority(api, daemons)  # its dry run needs the agents' account, which exists now
         applier.apply([daemons])
         allowing.until_agents_are_ready(api)
-    progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(namespaces(api))}; agents are ready")
+    progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(platform_namespaces(api))}; agents are ready")
 
 
-def disallow(api: Api, progress: Progress) -> None:
+def disallow_chaos(api: Api, progress: Progress) -> None:
     """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
     # Only the objects' names matter for the removal, so the variables are placeholders.
-    objects = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
+    objects = render_template("release", image="none", certificate="none", nodes=["none"]) + render_template(
+        "conformance", image="none"
+    )
     objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata_in_suite("chaosblink-nightly")})
-    allowing.disallow(api, progress, objects, namespaces(api))
+    allowing.disallow(api, progress, objects, platform_namespaces(api))
 
 
-def _label(api: Api, namespace: str) -> None:
+def _label_for_chaos(api: Api, namespace: str) -> None:
     try:
         set_chaos_label(api, namespace, names.ALLOWED)
     except NotFound:
@@ -177,7 +181,9 @@ class ReleaseJob(Job):
         granted = []  # accounts and roles that exist only as long as the Job
         if arguments[0] == "conformance":
             pod["account"] = chart_names.CONFORMANCE_ACCOUNT
-            granted = render("conformance", image=image, platform_namespaces=namespaces(api))
+            granted = render_template("conformance", image=image, platform_namespaces=platform_namespaces(api))
         # The pod may not read Helm's Secrets, so it gets the release's values in a ConfigMap.
-        Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(deployed)})])
-        super().__init__(api, name, image, [*granted, *render("job", name=name, subject=subject.current(), **pod)])
+        Applier(api).apply([config_map(chart_names.VALUES_CONFIG_MAP, {"values.yaml": yaml.safe_dump(deployed)})])
+        super().__init__(
+            api, name, image, [*granted, *render_template("job", name=name, subject=subject.current(), **pod)]
+        )

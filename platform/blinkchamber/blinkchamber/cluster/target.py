@@ -18,11 +18,11 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from blinkchamber.chart import capacity, chart_names
-from blinkchamber.chart.chart_names import FROM_HOST
+from blinkchamber.chart.chart_names import HOST_FAULT_PREFIXES
 from blinkchamber.chart_target import ChartTarget
 from blinkchamber.cluster import values
-from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
-from blinkchamber.cluster.release_suite import command_options, guard
+from blinkchamber.cluster.release_listing import ReleaseListing, platform_namespaces
+from blinkchamber.cluster.release_suite import cluster_selection_options, require_chaos_allowed
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -33,11 +33,11 @@ from chaosblink.platforms.kubernetes.target import KubernetesTarget, open_or_reu
 from chaosblink.system import limits, text_files
 from chaosblink.system.state import state_root, write_private
 
-ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
+EDGE_PORTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
 """The edge's port for each service."""
 
 
-def state_of(cluster: str) -> Path:
+def cluster_state_folder(cluster: str) -> Path:
     """Return the folder where the user's machine keeps data of a cluster, including secrets (mode 0600)."""
     return state_root() / f"cluster-{cluster}"
 
@@ -46,13 +46,13 @@ def open_release(name: str) -> KubernetesTarget:
     """Return the platform in the named cluster; PlatformError if it does not exist or does not allow chaos."""
 
     def guarded(api: Api) -> ReleaseTarget:
-        _guard_once(api)
-        return ReleaseTarget(api, name, command_options(name))
+        _require_chaos_allowed_once(api)
+        return ReleaseTarget(api, name, cluster_selection_options(name))
 
     return open_or_reuse(name, guarded)
 
 
-_guard_once = lru_cache(maxsize=1)(guard)
+_require_chaos_allowed_once = lru_cache(maxsize=1)(require_chaos_allowed)
 """Checks only once in a process that chaos is allowed, because every probe opens the platform anew."""
 _writing = threading.Lock()
 
@@ -79,7 +79,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     """The pods of the Helm release."""
 
     def __init__(self, api: Api, name: str, options: str) -> None:
-        state = names.VOLUME_PATH / "state" if in_pod() else state_of(api.cluster)
+        state = names.VOLUME_PATH / "state" if in_pod() else cluster_state_folder(api.cluster)
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         super().__init__(api, name, options, state, ReleaseListing(api))
         _copy_edge_configuration(api, state)
@@ -97,18 +97,18 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return super().versions(names) if in_pod() else {}
 
     def why_absent(self, component: str) -> str:
-        where = "kind" if chart_names.selects_kind(self.options) else self.kind
+        where = "kind" if chart_names.options_select_kind(self.options) else self.kind
         return capacity.why_absent(component, where, self.settings)
 
     def too_small(self, cores: int) -> str:
         """Return why an experiment that needs so many cores cannot run; empty if it can. Only kind is checked."""
-        fits = limits.real_cores() >= cores or not chart_names.selects_kind(self.options)
+        fits = limits.real_cores() >= cores or not chart_names.options_select_kind(self.options)
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property
     def settings(self) -> dict[str, Any]:  # type: ignore[override]
         """The release's values."""
-        return values.mounted() if in_pod() else values.read_deployed(self.api)
+        return values.read_mounted() if in_pod() else values.read_deployed(self.api)
 
     @property
     def ca_file(self) -> Path:
@@ -116,30 +116,30 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         if in_pod():
             return names.mounted_file("ca", "ca.crt")
         path = self.state / "ca.crt"
-        _write_if_changed(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
+        _write_if_changed(path, self.api.config_map(names.NAMESPACE, chart_names.CA_CONFIG_MAP)["ca.crt"].encode())
         return path
 
     @property
     def namespaces(self) -> tuple[str, ...]:
         """The namespaces of its servers."""
-        return namespaces(self.api)
+        return platform_namespaces(self.api)
 
     def endpoint(self, name: str) -> tuple[str, int]:
-        if name not in ENDPOINTS:
-            raise PlatformError(f"no endpoint {name!r}; there are {', '.join(ENDPOINTS)}")
-        return self._edge, ENDPOINTS[name]
+        if name not in EDGE_PORTS:
+            raise PlatformError(f"no endpoint {name!r}; there are {', '.join(EDGE_PORTS)}")
+        return self._edge, EDGE_PORTS[name]
 
     def secret(self, name: str) -> str:
         """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
         if in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
-            content = self.api.secret(*chart_names.VAULT_INIT).get(name) or self.every_secret().get(name, b"")
+            content = self.api.secret(*chart_names.VAULT_INIT_SECRET).get(name) or self.every_secret().get(name, b"")
             return content.decode().strip() or self._raise_no_secret(name)
         return self.secret_file(name).read_text().strip()
 
     def secret_file(self, name: str) -> Path:
         if in_pod():
             return names.mounted_file("secrets", name)
-        secrets = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
+        secrets = self.api.secret(names.NAMESPACE, chart_names.PASSWORDS_SECRET)
         if name not in secrets:
             self._raise_no_secret(name)
         path = self.state / "secrets" / name
@@ -150,10 +150,10 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def every_secret(self) -> dict[str, bytes]:
         """Return all the platform's secrets by file name; PlatformError without read access to every namespace."""
         secrets: dict[str, bytes] = {}
-        for namespace in namespaces(self.api):
-            secrets |= self.api.secret(namespace, chart_names.SECRETS)
-        secrets |= self.api.secret(names.NAMESPACE, chart_names.SECRETS)
-        return secrets | self.api.secret(*chart_names.VAULT_INIT)
+        for namespace in platform_namespaces(self.api):
+            secrets |= self.api.secret(namespace, chart_names.PASSWORDS_SECRET)
+        secrets |= self.api.secret(names.NAMESPACE, chart_names.PASSWORDS_SECRET)
+        return secrets | self.api.secret(*chart_names.VAULT_INIT_SECRET)
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""
@@ -161,7 +161,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def cannot(self, fault: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
-        if fault.startswith(FROM_HOST) and not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
+        if fault.startswith(HOST_FAULT_PREFIXES) and not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
             return f"{fault} needs a driver on a kind cluster's host: use chaosblink run --target kind there"
         if fault == "slow-disk":
             return f"{fault} needs a local platform"
@@ -193,7 +193,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return str(self.api.ask(what, path, "POST", body)["status"]["token"])
 
     def _raise_no_secret(self, name: str) -> NoReturn:
-        raise PlatformError(f"the platform has no secret {name!r} (Secret {chart_names.SECRETS})")
+        raise PlatformError(f"the platform has no secret {name!r} (Secret {chart_names.PASSWORDS_SECRET})")
 
     @cached_property
     def _edge(self) -> str:

@@ -19,11 +19,11 @@ import httpx
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import complete, laid_over, merged
+from blinkchamber.chart.chart_values import merge_as_helm, merge_keeping_nulls, with_chart_defaults
 from blinkchamber.cluster import vault_product, zitadel
 from blinkchamber.cluster.generated import has_api_group, put_secret, secret_or_none
 from blinkchamber.cluster.release import Progress, Release
-from blinkchamber.cluster.release_listing import PART_OF
+from blinkchamber.cluster.release_listing import RELEASE_SELECTOR
 from blinkchamber.cluster.values import read_deployed
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError, one_line
@@ -36,12 +36,12 @@ from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import wait_or_fail
 
 UPSTREAM = PLATFORM / "upstream"
-DEFINITION = "CustomResourceDefinition"
+CRD_KIND = "CustomResourceDefinition"
 DEFINED_WITHIN_S = 60
 """Seconds until a cluster serves new kinds of objects."""
 
 
-def releases() -> list[dict[str, Any]]:
+def pinned_releases() -> list[dict[str, Any]]:
     """Return the pinned releases in the order of installation."""
     return list(yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"])
 
@@ -51,14 +51,14 @@ def values_of(release: dict[str, Any]) -> dict[str, Any]:
     return dict(yaml_files.read_yaml(UPSTREAM / release["values"]))
 
 
-def replaced() -> dict[str, Any]:
+def values_without_stand_ins() -> dict[str, Any]:
     """Return our chart's values for use with these products: stand-ins are off, and Vault is unsealed with its shares.
 
     Network policies are off too, because they select our pods by labels that third-party pods do not have.
     """
     chosen: dict[str, Any] = {"network": {"policies": False}}
-    for release in releases():
-        chosen = merged(chosen, release.get("replaces", {}))
+    for release in pinned_releases():
+        chosen = merge_as_helm(chosen, release.get("replaces", {}))
     return chosen
 
 
@@ -68,7 +68,7 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
     `chosen` are the values for our chart, `within` is in seconds for each release.
     """
     context = platform.api.cluster
-    if complete(chosen)["tls"]["everywhere"]:
+    if with_chart_defaults(chosen)["tls"]["everywhere"]:
         raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
     if vault_product.volumes(platform.api):
         raise PlatformError(
@@ -76,21 +76,21 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
             f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
         )
     platform.prepare(chosen, allow_chaos)
-    install(context, after=False, within=within, progress=progress)
+    install_products(context, after=False, within=within, progress=progress)
     if platform.helm_status() == "deployed":
-        platform.upgrade(laid_over(replaced(), chosen), within)
+        platform.upgrade(merge_keeping_nulls(values_without_stand_ins(), chosen), within)
     else:
-        platform.install(laid_over(replaced(), chosen), allow_chaos, within)
-    install(context, after=True, within=within, progress=progress)
+        platform.install(merge_keeping_nulls(values_without_stand_ins(), chosen), allow_chaos, within)
+    install_products(context, after=True, within=within, progress=progress)
     outcome = zitadel.set_up(platform.api, read_deployed(platform.api), within)
     progress(f"the suite's clients in ZITADEL: {outcome}")
 
 
-def install(context: str, after: bool, within: int, progress: Progress) -> None:
+def install_products(context: str, after: bool, within: int, progress: Progress) -> None:
     """Install or upgrade the products that come before or after our own release. `within` is in seconds for each."""
     api = api_for_context(context)
     # Compute the values of all products first, so that a missing one stops the installation at its start.
-    chosen = [(release, _values_for_cluster(api, release)) for release in releases()]
+    chosen = [(release, _values_for_cluster(api, release)) for release in pinned_releases()]
     for release, values in chosen:
         if bool(release.get("after")) is after:
             if "definitions" in release:
@@ -101,14 +101,16 @@ def install(context: str, after: bool, within: int, progress: Progress) -> None:
 
 
 def uninstall(context: str, progress: Progress, within: int = 180) -> None:
-    """Remove the products that `install` installed, except shared ones (cert-manager).
+    """Remove the products that `install_products` installed, except shared ones (cert-manager).
 
     Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
     """
     api = api_for_context(context)
-    revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=f"owner=helm,{PART_OF}")["items"]
+    revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=f"owner=helm,{RELEASE_SELECTOR}")[
+        "items"
+    ]
     installed = {(each["metadata"]["namespace"], each["metadata"]["labels"]["name"]) for each in revisions}
-    for release in releases():
+    for release in pinned_releases():
         if (release["namespace"], release["name"]) not in installed or "shared" in release:
             continue
         try:
@@ -124,7 +126,7 @@ def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
     name = release["name"]
     chart = release["chart"]
     wait = release.get("wait", True)
-    options = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={PART_OF}")
+    options = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={RELEASE_SELECTOR}")
     client = helm.Helm(api.cluster, release["namespace"], name)
     try:
         status = client.status()
@@ -139,13 +141,14 @@ def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
             client.install(chart, values, within, *options, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
-            f"{name} {release['version']} from {release['repository']}: {error!s:.300}{_unready(api, release)} "
+            f"{name} {release['version']} from {release['repository']}: {error!s:.300}"
+            f"{_unready_pods_suffix(api, release)} "
             "(--upstream needs the internet; without it the platform runs with stand-ins)"
         ) from None
     return "installed"
 
 
-def _unready(api: Api, release: Json) -> str:
+def _unready_pods_suffix(api: Api, release: Json) -> str:
     """Return the end of an error message: why the pods in the release's namespace are not ready."""
     try:
         pods = api.pods(release["namespace"])
@@ -170,7 +173,7 @@ def _install_definitions(api: Api, address: str) -> None:
         raise PlatformError(f"{address}: {one_line(error)} (--upstream needs the internet)") from None
     wanted = [each for each in yaml_files.load_all(text) if each]
     Applier(api).apply([each for each in wanted if get_if_exists(api, each) is None])
-    kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
+    kinds = [each["spec"] for each in wanted if each["kind"] == CRD_KIND]
     wait_or_fail(
         lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5
     )
@@ -186,15 +189,15 @@ def _values_for_cluster(api: Api, release: Json) -> Json:
     """Return our values for a release with those that depend on the cluster, and create the Secrets that they name."""
     values = values_of(release)
     if release["name"] == "zitadel":
-        _share_secrets(api)
+        _create_zitadel_secrets(api)
     if release["name"] == "mailu" and "subnet" not in values:
         values["subnet"] = str(_pod_network(api))
     return values
 
 
-def _share_secrets(api: Api) -> None:
+def _create_zitadel_secrets(api: Api) -> None:
     """Create the Secrets that ZITADEL's values name, unless they exist: its data is encrypted with the master key."""
-    passwords = api.secret("blinkchamber", chart_names.SECRETS)
+    passwords = api.secret("blinkchamber", chart_names.PASSWORDS_SECRET)
     administrator = f"{secrets.token_urlsafe(24)}Aa1!"  # contains every kind of character that ZITADEL wants
     settings = {
         "Database": {"Postgres": {"User": {"Password": passwords["zitadel-password"].decode()}}},

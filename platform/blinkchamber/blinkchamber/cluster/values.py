@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import laid_over, merged
+from blinkchamber.chart.chart_values import merge_as_helm, merge_keeping_nulls
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.allowing import get_if_exists
@@ -34,10 +34,10 @@ def read_deployed(api: Api) -> dict[str, Any]:
     # Helm stores a release as gzipped JSON in base64, and a Secret adds another layer of base64.
     compressed = base64.b64decode(base64.b64decode(newest["data"]["release"]))
     release = json.loads(gzip.decompress(compressed))
-    return merged(release["chart"].get("values") or {}, release.get("config") or {})
+    return merge_as_helm(release["chart"].get("values") or {}, release.get("config") or {})
 
 
-def mounted() -> dict[str, Any]:
+def read_mounted() -> dict[str, Any]:
     """Return the release's values inside a pod of the test suite, which has them as a mounted file."""
     file = names.mounted_file("values", "values.yaml")
     return deepcopy(_parsed(file, file.stat().st_mtime_ns))
@@ -59,9 +59,9 @@ def suite_image(values: dict[str, Any]) -> str:
     raise PlatformError("the release's values name no images.suite: give the suite's image with --image")
 
 
-SCALE = "scale"
+SCALE_SUBRESOURCE = "scale"
 """The subresource through which `kubectl scale` sets the number of pods."""
-HELM = "helm"
+HELM_FIELD_MANAGER = "helm"
 """The field manager of today's Helm. Our earlier versions installed a release under another manager's name."""
 
 
@@ -74,7 +74,7 @@ def take_over_fields(applier: Applier, objects: list[Json]) -> None:
     for each in objects:
         metadata = (get_if_exists(api, each) or {}).get("metadata", {})
         before = metadata.get("managedFields", [])
-        after = with_one_manager(before, HELM)
+        after = with_one_manager(before, HELM_FIELD_MANAGER)
         if after != before:
             change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
             what = f"take over {each['kind']} {each['metadata']['name']}"
@@ -86,10 +86,10 @@ def with_one_manager(entries: list[Json], name: str) -> list[Json]:
 
     The entries of `kubectl scale` are dropped, so that the number of pods belongs to Helm again.
     """
-    kept = [entry for entry in entries if entry.get("subresource") != SCALE]
+    kept = [entry for entry in entries if entry.get("subresource") != SCALE_SUBRESOURCE]
     applied = [entry for entry in kept if entry["operation"] == "Apply" and not entry.get("subresource")]
     others = [entry for entry in kept if entry not in applied]
     if not applied:
         return others
-    fields = reduce(laid_over, (entry["fieldsV1"] for entry in applied))
+    fields = reduce(merge_keeping_nulls, (entry["fieldsV1"] for entry in applied))
     return [applied[0] | {"manager": name, "fieldsV1": fields}, *others]

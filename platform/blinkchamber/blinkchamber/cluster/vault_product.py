@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from blinkchamber.chart.chart_names import is_kind
-from blinkchamber.chart.chart_values import Values, complete, laid_over
-from blinkchamber.cluster.release_listing import PART_OF
+from blinkchamber.chart.chart_names import is_kind_context
+from blinkchamber.chart.chart_values import Values, merge_keeping_nulls, with_chart_defaults
+from blinkchamber.cluster.release_listing import RELEASE_SELECTOR
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
@@ -16,13 +16,13 @@ RECORD = "vault-product"
 
 def volumes(api: Api) -> list[Json]:
     """Return the volumes of our chart's Vault, by their labels: Vault's own chart uses the same names."""
-    selector = f"{PART_OF},{COMPONENT_LABEL}=vault"
+    selector = f"{RELEASE_SELECTOR},{COMPONENT_LABEL}=vault"
     return list(api.ask("list Vault's volumes", f"{NAMESPACE}/persistentvolumeclaims", labelSelector=selector)["items"])
 
 
 def with_product(api: Api, chosen: Values) -> Values:
     """Return the values with `vault.product` set, and record it; PlatformError if existing volumes do not fit it."""
-    vault = complete(chosen)["vault"]
+    vault = with_chart_defaults(chosen)["vault"]
     if not vault["enabled"]:
         return chosen
     product = vault.get("product")
@@ -37,10 +37,10 @@ def with_product(api: Api, chosen: Values) -> Values:
             )
         product = product or recorded or "openbao"  # the default of releases that kept no record
     else:
-        has_vault_image = is_kind(api.cluster) and "vault" in chosen.get("images", {})
+        has_vault_image = is_kind_context(api.cluster) and "vault" in chosen.get("images", {})
         product = product or ("vault" if has_vault_image else "openbao")
         api.put(f"{NAMESPACE}/configmaps", {"metadata": {"name": RECORD}, "data": {"product": product}})
-    return laid_over(chosen, {"vault": {"product": product}})
+    return merge_keeping_nulls(chosen, {"vault": {"product": product}})
 
 
 def _recorded(api: Api) -> str:

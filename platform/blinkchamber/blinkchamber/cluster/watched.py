@@ -12,7 +12,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, Json
 
 
-class Watched:
+class CachedList:
     """One list. A watch runs only while the list is used; without the right to watch, each use reads it again."""
 
     def __init__(self, api: Api, what: str, path: str) -> None:
@@ -55,11 +55,11 @@ class Watched:
             self._may_watch = False
 
 
-_lists: dict[tuple[str, str, str], Watched] = {}
+_lists: dict[tuple[str, str, str], CachedList] = {}
 
 
-def items(api: Api, what: str, path: str) -> list[Json]:
+def cached_list(api: Api, what: str, path: str) -> list[Json]:
     """Return a list that the whole process shares. Every probe opens the platform anew, also during a failover."""
-    watched = _lists.setdefault((api.cluster, api.configuration.host, path), Watched(api, what, path))
+    watched = _lists.setdefault((api.cluster, api.configuration.host, path), CachedList(api, what, path))
     watched.api = api  # the connections of an earlier client may be dead
     return watched.items()

@@ -13,7 +13,7 @@ from typing import Any
 
 from blinkchamber.chart import chart_names, zitadel_clients
 from blinkchamber.cluster import generated
-from blinkchamber.cluster.release_suite import render
+from blinkchamber.cluster.release_suite import render_template
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, listing
@@ -24,10 +24,10 @@ from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 from chaosblink.waiting import Timeout, until
 
 NAMESPACE = "blinkchamber"
-ADMINISTRATOR = ("identity", "iam-admin-pat")
+ADMIN_TOKEN_SECRET = ("identity", "iam-admin-pat")
 """The Secret in which ZITADEL's chart stores its administrator's token."""
-COMMAND = ["python", "-m", zitadel_clients.MODULE]
-WITHIN_S = 900
+COMMAND = ["python", "-m", zitadel_clients.SET_UP_MODULE]
+SET_UP_WITHIN_S = 900
 """Seconds for the whole set-up, whose steps have deadlines of their own."""
 
 
@@ -39,9 +39,9 @@ def set_up(api: Api, values: Json, within: int) -> str:
     if not values["vault"]["setup"]["enabled"]:
         return "not created, because vault.setup.enabled is false: the suite cannot log in"
     try:
-        request = _request(api, values)
+        request = _set_up_request(api, values)
         secret = json.loads(_run_in_pod(api, values, request, within))
-        _hand_out(api, secret)
+        _store_in_secrets(api, secret)
         _restart_servers(api, within)
     except PlatformError as error:
         raise PlatformError(f"ZITADEL's set-up failed: {error}; run the installation again to continue") from None
@@ -50,20 +50,22 @@ def set_up(api: Api, values: Json, within: int) -> str:
 
 def keep_admin_token(api: Api) -> None:
     """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
-    namespace, _ = ADMINISTRATOR
+    namespace, _ = ADMIN_TOKEN_SECRET
     for pod in filter(listing.is_pod_ready, api.pods(namespace)):
         if pod["metadata"].get("labels", {}).get(COMPONENT_LABEL) == "identity":
             container = (namespace, pod["metadata"]["name"], "identity")
             if token := output_of(api, container, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
-                generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
+                generated.put_secret(api, *ADMIN_TOKEN_SECRET, {"pat": token.encode()})
 
 
-def _request(api: Api, values: Json) -> Json:
+def _set_up_request(api: Api, values: Json) -> Json:
     """Return the request for the set-up program."""
-    passwords = api.secret(NAMESPACE, chart_names.SECRETS)
-    token = (generated.secret_or_none(api, *ADMINISTRATOR) or {}).get("pat")
+    passwords = api.secret(NAMESPACE, chart_names.PASSWORDS_SECRET)
+    token = (generated.secret_or_none(api, *ADMIN_TOKEN_SECRET) or {}).get("pat")
     if not token:
-        raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
+        raise PlatformError(
+            f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMIN_TOKEN_SECRET)}"
+        )
     edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
     request = zitadel_clients.request_fields(
         values, lambda name: passwords[name].decode().strip(), token.decode().strip()
@@ -75,32 +77,34 @@ def _run_in_pod(api: Api, values: Json, request: Json, within: int) -> str:
     """Run the set-up and return its output. Secrets travel through `exec`, which Kubernetes does not log."""
     name = f"zitadel-clients-{secrets.token_hex(3)}"
     image = {"image": suite_image(values), "policy": values["imagePullPolicy"], "logins": values["imagePullSecrets"]}
-    objects = render("zitadel-setup", name=name, namespace=NAMESPACE, lifetime=within + WITHIN_S, **image)
+    objects = render_template(
+        "zitadel-setup", name=name, namespace=NAMESPACE, lifetime=within + SET_UP_WITHIN_S, **image
+    )
     applier = Applier(api)
     applier.apply(objects)
     try:
         _until_ready(api, (NAMESPACE, name), lambda: listing.is_pod_ready(api.pod(NAMESPACE, name)), within)
-        return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(request)}\n".encode(), WITHIN_S)
+        return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(request)}\n".encode(), SET_UP_WITHIN_S)
     finally:
         applier.remove(objects)
 
 
-def _hand_out(api: Api, secret: dict[str, str]) -> None:
+def _store_in_secrets(api: Api, secret: dict[str, str]) -> None:
     """Write ZITADEL's generated ids and secrets over the installer's placeholders, in every namespace."""
     files = zitadel_clients.secret_files(secret)
     for namespace, names in generated.SECRETS_BY_NAMESPACE.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in names}:
-            generated.put_secret(api, namespace, chart_names.SECRETS, wanted)
+            generated.put_secret(api, namespace, chart_names.PASSWORDS_SECRET, wanted)
 
 
 def _restart_servers(api: Api, within: int) -> None:
     """Restart the enabled servers that log users in, because they read the ids only at start."""
-    for name, server in generated.SERVERS.items():
+    for name, server in generated.OPTIONAL_SERVERS.items():
         if "client-ids" in server["secrets"]:
-            _restart(api, (server["namespace"], name), within)
+            _restart_stateful_set(api, (server["namespace"], name), within)
 
 
-def _restart(api: Api, place: tuple[str, str], within: int) -> None:
+def _restart_stateful_set(api: Api, place: tuple[str, str], within: int) -> None:
     """Restart a StatefulSet, given as namespace and name, and wait for its pods."""
     try:
         changes.restart_workload(api, "StatefulSet", *place)

@@ -1,4 +1,4 @@
-"""BlinkChamber's components: `ALL` has the class of each kind of server that our chart deploys.
+"""BlinkChamber's components: `COMPONENT_CLASSES` has the class of each kind of server that our chart deploys.
 
 Each class is a `Server` of the engine and a `Deployed`, which adds what is needed to start it on a local platform.
 
@@ -15,13 +15,13 @@ from blinkchamber.locations import CHART
 from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 
-NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
+COMPONENT_NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
 _WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
-"""The classes that `_deployed` has made."""
+"""The classes that `_as_deployed` has made."""
 
 
-def _deployed(server_class: type[Server]) -> type[Deployed]:
+def _as_deployed(server_class: type[Server]) -> type[Deployed]:
     """Return a class that is also a `Deployed`: the class itself, or else a subclass, which is made only once."""
     if issubclass(server_class, Deployed):
         return server_class
@@ -55,22 +55,22 @@ class _Components(Mapping[str, type[Deployed]]):
     """The classes by component. A module is imported only when its class is needed, to keep start-up short."""
 
     def __getitem__(self, name: str) -> type[Deployed]:
-        if name not in NAMES:
+        if name not in COMPONENT_NAMES:
             raise KeyError(name)
         if subclass := _subclass_for_chart(name):
             return subclass
         if name not in KNOWN:
             raise PlatformError(f"{name} has a start script: name its class in the entry point chaosblink.components")
-        return _deployed(KNOWN[name])
+        return _as_deployed(KNOWN[name])
 
     def __iter__(self) -> Iterator[str]:
-        return iter(NAMES)
+        return iter(COMPONENT_NAMES)
 
     def __len__(self) -> int:
-        return len(NAMES)
+        return len(COMPONENT_NAMES)
 
     def __or__(self, more: Mapping[str, type[Server]]) -> dict[str, type[Deployed]]:
-        return {**self, **{name: _deployed(server_class) for name, server_class in more.items()}}
+        return {**self, **{name: _as_deployed(server_class) for name, server_class in more.items()}}
 
 
-ALL = _Components()
+COMPONENT_CLASSES = _Components()

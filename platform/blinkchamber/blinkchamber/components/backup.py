@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.vault import Vault
 from chaosblink.components.server import Answer, Known
@@ -26,7 +26,7 @@ class Backup(Deployed):
 
     name = "backup"
     port = 5432
-    groups = (Group("backup", user="postgres"),)
+    groups = (InstanceGroup("backup", user="postgres"),)
     question = Sql(b"SELECT pg_is_in_recovery() AS standby")
 
     @classmethod

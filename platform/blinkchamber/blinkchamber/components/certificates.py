@@ -6,7 +6,7 @@ it.
 
 from __future__ import annotations
 
-from blinkchamber.components.deployed import Deployed, Group
+from blinkchamber.components.deployed import Deployed, InstanceGroup
 from chaosblink.components.server import Http
 
 
@@ -15,5 +15,5 @@ class Certificates(Deployed):
 
     name = "certificates"
     port = 9466
-    groups = (Group("certificates"),)
+    groups = (InstanceGroup("certificates"),)
     question = Http("/")

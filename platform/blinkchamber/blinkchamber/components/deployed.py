@@ -21,7 +21,7 @@ from chaosblink.instances import Instance, Service, Services
 
 
 @dataclass(frozen=True, slots=True)
-class Group:
+class InstanceGroup:
     """Instances that are started alike, named `stem`-0, `stem`-1 and so on."""
 
     stem: str
@@ -91,7 +91,7 @@ class Deployed(Server):
     """A component of the chart. Subclasses set the attributes below."""
 
     name = ""
-    groups: tuple[Group, ...] = ()
+    groups: tuple[InstanceGroup, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""
     certificate: tuple[str, ...] = ()
     """Additional names in an instance's certificate; empty if it does not use TLS."""
@@ -104,7 +104,7 @@ class Deployed(Server):
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
+        cls.groups = cls.groups or (InstanceGroup(cls.name, user="nobody"),)
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003

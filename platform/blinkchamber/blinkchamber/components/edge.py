@@ -1,7 +1,8 @@
 """Edge: HAProxy, the one TLS entrance in front of identity and Vault, and the way to PgPool and Redis.
 
 `question` is the request with which the engine checks that an instance is alive, and `groups` says how a local
-platform starts them. `follow_ms` and `leave_ms` tell other components how much the edge adds to their failovers.
+platform starts them. `ms_until_routed_to` and `ms_until_routed_away` tell other components how much the edge adds to
+their failovers.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Http, Library
 from chaosblink.instances import Instance, PlatformError
 
@@ -30,7 +31,7 @@ class Edge(Deployed):
     name = "edge"
     port = 443
     groups = (
-        Group(
+        InstanceGroup(
             "edge", first=10, replicas="edge.replicaCount", env="edge.env", secrets=("redis-password",), user="haproxy"
         ),
     )
@@ -71,22 +72,22 @@ NEVER_MS = 3_600_000.0
 """Means "never follows" if active checks are off. One hour is above every promise, and valid JSON."""
 
 
-def follow_ms(target: Target) -> float:
+def ms_until_routed_to(target: Target) -> float:
     """Return the time until a server that became ready gets traffic: `downinter` x `rise` of the edge's checks."""
-    checks = _checks(target)
+    checks = _health_check_settings(target)
     return checks["downinter"] * checks["rise"] if checks else NEVER_MS
 
 
-def leave_ms(target: Target) -> float:
+def ms_until_routed_away(target: Target) -> float:
     """Return how long a dead server gets traffic: `inter`, then `fastinter` until `fall` checks have failed.
 
     Source: HAProxy configuration manual, section 5.2, "inter"; a killed server refuses the check at once.
     """
-    checks = _checks(target)
+    checks = _health_check_settings(target)
     return checks["inter"] + (checks["fall"] - 1) * checks["fastinter"] if checks else NEVER_MS
 
 
-def _checks(target: Target) -> dict[str, float]:
+def _health_check_settings(target: Target) -> dict[str, float]:
     """Return the edge's `default-server` settings from its files, times in ms; empty without active checks.
 
     HAProxy does not report the intervals at run time, in either its statistics or its exporter.

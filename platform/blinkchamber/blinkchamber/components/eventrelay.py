@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Answer, Bound, Http, Known, Page, Redundancy
 from chaosblink.instances import Instance, PlatformError
 
@@ -30,7 +30,7 @@ class Eventrelay(Deployed):
     title = "event relay"
     port = 9464
     groups = (
-        Group(
+        InstanceGroup(
             "eventrelay",
             first=90,
             replicas="eventrelay.replicaCount",
@@ -38,7 +38,7 @@ class Eventrelay(Deployed):
             secrets=("zitadel-password", "redis-password"),
             room=5,
         ),
-        Group(
+        InstanceGroup(
             "eventconsumer",
             first=95,
             replicas="eventrelay.consumer.replicaCount",

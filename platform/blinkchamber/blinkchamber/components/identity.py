@@ -13,7 +13,7 @@ import re
 from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components import edge
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from blinkchamber.components.vault import is_hashicorp
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.tls import TRUSTED_CA
@@ -28,7 +28,7 @@ else:
 HOST = server.HOST
 
 
-def runs_program(values: dict[str, Any]) -> bool:
+def runs_real_zitadel(values: dict[str, Any]) -> bool:
     """Return whether the chart's identity nodes run ZITADEL's own program."""
     zitadel = values.get("zitadel", {})
     return bool(zitadel.get("program") and zitadel.get("enabled", True))
@@ -36,19 +36,19 @@ def runs_program(values: dict[str, Any]) -> bool:
 
 def is_stand_in(values: dict[str, Any]) -> bool:
     """Return whether the stand-in serves logins, and not ZITADEL from our chart or from its own."""
-    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_program(values)
+    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_real_zitadel(values)
 
 
 class Identity(server.Identity, Deployed):
     """The engine's class for an identity server, with what our chart adds."""
 
-    groups = (Group("identity", first=20, replicas="zitadel.replicaCount", env="zitadel.env"),)
+    groups = (InstanceGroup("identity", first=20, replicas="zitadel.replicaCount", env="zitadel.env"),)
     uses_edge = True
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Tell the start script the public host name, the product and the program of the secrets agent."""
-        product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
+        product = {"IDENTITY_PRODUCT": "zitadel"} if runs_real_zitadel(layout.values) else {}
         return {"EXTERNAL_URL": f"https://{HOST}", "BAO": "vault" if is_hashicorp(layout.values) else "bao"} | product
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
@@ -78,5 +78,5 @@ class Identity(server.Identity, Deployed):
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""
-        leave_ms = edge.leave_ms(self.target)
+        leave_ms = edge.ms_until_routed_away(self.target)
         return Bound(leave_ms, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leave_ms})

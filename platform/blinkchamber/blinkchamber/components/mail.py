@@ -10,7 +10,7 @@ from __future__ import annotations
 import struct
 from typing import ClassVar
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Answer, Http, Known, Line, Page
 from chaosblink.instances import Instance
 
@@ -25,7 +25,7 @@ class Mailfront(Deployed):
     name = "mailfront"
     port = 443
     store_behind = "dovecot"
-    groups = (Group("mailfront", user="www-data"),)
+    groups = (InstanceGroup("mailfront", user="www-data"),)
     question = Http("/healthz", HOST)
 
     @classmethod
@@ -56,7 +56,7 @@ class Dovecot(_BehindFronts):
 
     name = "dovecot"
     port = 143
-    groups = (Group("dovecot", user="mail"),)
+    groups = (InstanceGroup("dovecot", user="mail"),)
     greeting = b"* OK "
     intervals: ClassVar = {"fresh": 250, "read": 400, "webmail": 400}  # ms between the operations of each test client
     deadline_ms = 5000  # each mail needs a login, which is slow
@@ -68,7 +68,7 @@ class Postfix(_BehindFronts):
     name = "postfix"
     port = 10025
     store_behind = "dovecot"
-    groups = (Group("postfix"),)
+    groups = (InstanceGroup("postfix"),)
     greeting = b"220 "
 
 
@@ -94,7 +94,7 @@ class Webmail(Deployed):
     name = "webmail"
     port = 9000
     store_behind = "dovecot"
-    groups = (Group("webmail", user="www-data"),)
+    groups = (InstanceGroup("webmail", user="www-data"),)
     question = Line(_request(SCRIPT_NAME="/ping", SCRIPT_FILENAME="/ping", REQUEST_METHOD="GET"))
 
     @classmethod

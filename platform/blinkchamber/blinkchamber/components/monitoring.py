@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Answer, Http, Known, Library, Page, Redundancy
 from chaosblink.instances import Instance, PlatformError
 
@@ -108,7 +108,7 @@ class Canary(Deployed):
 
     name = "canary"
     port = 9465
-    groups = (Group("canary"),)
+    groups = (InstanceGroup("canary"),)
     question = Http("/")
 
     @classmethod

@@ -12,8 +12,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
+from blinkchamber.components.postgresql import DATABASES_KEY, PASSWORDS, Postgresql
 from chaosblink.components.server import Answer, Known, Redundancy
 from chaosblink.components.target import Target
 from chaosblink.instances import Instance, server_name_at
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     import psycopg
 
 
-UP = ("up", "waiting")
+UP_STATUSES = ("up", "waiting")
 """`waiting` is a backend that is up and has no client yet (PgPool-II manual, SHOW POOL_NODES)."""
 
 
@@ -35,14 +35,14 @@ class Pgpool(Deployed):
     port = 5432
     store_behind = "postgresql"  # a fault on PgPool is judged by PostgreSQL's clients
     groups = (
-        Group(
+        InstanceGroup(
             "pgpool",
             first=50,
             replicas="postgresql-ha.pgpool.replicaCount",
             env="postgresql-ha.pgpool.env",
             secrets=PASSWORDS,
             user="postgres",
-            databases=DATABASES,
+            databases=DATABASES_KEY,
         ),
     )
     # Status and role of each backend from PgPool's own memory. SHOW POOL_NODES also has these columns, but logs in to
@@ -108,4 +108,4 @@ class Pgpool(Deployed):
 
 
 def _primaries(nodes: list[dict[str, Any]]) -> list[str]:
-    return [node["hostname"] for node in nodes if node["role"] == "primary" and node["status"] in UP]
+    return [node["hostname"] for node in nodes if node["role"] == "primary" and node["status"] in UP_STATUSES]

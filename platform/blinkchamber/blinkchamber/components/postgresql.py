@@ -13,7 +13,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.waits import PROXY, WRITES, Wait
 from chaosblink.history import STAGE_PROMOTING, STAGE_REJOINING
@@ -27,7 +27,7 @@ else:
 
 PASSWORDS = ("postgres-password", "pgpool-password", "zitadel-password", "chaos-password")
 """The passwords of the users who log in through PgPool, apart from the applications' users."""
-DATABASES = "postgresql-ha.databases"
+DATABASES_KEY = "postgresql-ha.databases"
 """The key of the applications' databases in the chart's values."""
 GUARD_MS = 1000.0
 """The guard of a standby checks once a second whether there is a primary."""
@@ -36,7 +36,7 @@ PGPOOL_MS = 1500.0
 has started with it; 0.6 s on an idle machine."""
 ATTACH_MS = 1500.0
 """Time until a standby streams from the new primary: repmgrd's interval and `wal_retrieve_retry_interval`."""
-SILENT_S = 10.0
+HUNG_AFTER_S = 10.0
 """Seconds without a query after which repmgrd, the guard or a follower counts as hung. They query once a second."""
 
 ACTIVE_SESSIONS = """
@@ -50,14 +50,14 @@ class Postgresql(server.Postgresql, Deployed):
     """Queried as `chaos`, and as `postgres` for the state of replication."""
 
     groups = (
-        Group(
+        InstanceGroup(
             "postgresql",
             first=40,
             replicas="postgresql-ha.postgresql.replicaCount",
             env="postgresql-ha.postgresql.env",
             secrets=(*PASSWORDS, "repmgr-password"),
             user="postgres",
-            databases=DATABASES,
+            databases=DATABASES_KEY,
         ),
     )
     settings: ClassVar = {"username": "chaos", "dbname": "chaos", "admin_dbname": "postgres", "standbys": "synchronous"}
@@ -95,11 +95,11 @@ class Postgresql(server.Postgresql, Deployed):
         """Return a line for each application that has fewer recently active sessions on a server than `expected`."""
         try:
             with self.administrator(instance) as connection:
-                active_sessions = dict(connection.execute(ACTIVE_SESSIONS, (SILENT_S,)).fetchall())
+                active_sessions = dict(connection.execute(ACTIVE_SESSIONS, (HUNG_AFTER_S,)).fetchall())
         except psycopg.Error:
             return []  # a server that does not answer is reported separately
         silent = [name for name, number in expected.items() if active_sessions.get(name, 0) < number]
-        return [f"{instance.name} has not heard from its {name} for {SILENT_S:g} s" for name in silent]
+        return [f"{instance.name} has not heard from its {name} for {HUNG_AFTER_S:g} s" for name in silent]
 
     def bound(self) -> Bound:
         """Add the guard, which promotes if repmgrd cancelled its only election, and PgPool, which follows.

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Findings
 from chaosblink.instances import Instance, Services
 from chaosblink.products.redis import server
@@ -33,7 +33,7 @@ class Redis(server.Redis, Deployed):
     """The Redis servers. One password allows every command on them."""
 
     groups = (
-        Group(
+        InstanceGroup(
             "redis-master",
             first=60,
             replicas="redis.master.replicaCount",
@@ -41,7 +41,7 @@ class Redis(server.Redis, Deployed):
             secrets=("redis-password",),
             user="redis",
         ),
-        Group(
+        InstanceGroup(
             "redis-replica",
             first=70,
             replicas="redis.replica.replicaCount",
@@ -97,7 +97,7 @@ class Sentinel(server.Sentinel, Deployed):
     """They watch every set. With `redis.sentinel.auth`, they require Redis's password."""
 
     groups = (
-        Group(
+        InstanceGroup(
             "sentinel",
             first=80,
             replicas="redis.sentinel.replicaCount",

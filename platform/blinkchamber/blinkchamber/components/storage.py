@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Answer, Bound, Http, Known, Line, Page, Redundancy
 from chaosblink.instances import Instance
 
@@ -27,7 +27,7 @@ class Volume(Deployed):
     title = "volume (Longhorn stand-in)"
     port = 9501
     store_behind = "videoapp"
-    groups = (Group("volume"),)  # no `user`: it stays root, to cut the connection of a hung replica
+    groups = (InstanceGroup("volume"),)  # no `user`: it stays root, to cut the connection of a hung replica
     question = Http("/status")
 
     @classmethod
@@ -91,7 +91,7 @@ class Fileservice(Deployed):
     title = "file service"
     port = 8081
     store_behind = "videoapp"
-    groups = (Group("fileservice"),)  # no `user`: it stays root, to mount the volume
+    groups = (InstanceGroup("fileservice"),)  # no `user`: it stays root, to mount the volume
     question = Http("/")
 
     @classmethod

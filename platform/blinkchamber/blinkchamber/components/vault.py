@@ -12,7 +12,7 @@ import re
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
-from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.entry import CA
 from chaosblink.components.server import PATIENCE_S, Bound, Library
 from chaosblink.components.waits import PROXY, Wait
@@ -39,7 +39,9 @@ def is_hashicorp(values: dict[str, Any]) -> bool:
 class Vault(server.Vault, Deployed):
     """The Vault servers. The suite logs in with the AppRole `chaos`."""
 
-    groups = (Group("vault", first=30, replicas="vault.server.ha.replicas", env="vault.env", secrets=("seal-key",)),)
+    groups = (
+        InstanceGroup("vault", first=30, replicas="vault.server.ha.replicas", env="vault.env", secrets=("seal-key",)),
+    )
     certificate = (HOST,)
     rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
     settings: ClassVar = {"host": HOST}
@@ -91,11 +93,11 @@ class Vault(server.Vault, Deployed):
             2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
             "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
             {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
-        ).plus("edge check", edge_ms=edge.follow_ms(self.target))
+        ).plus("edge check", edge_ms=edge.ms_until_routed_to(self.target))
 
     def waits(self) -> list[Wait]:
         """Return the steps of a failover for the report, from the logs: `chaos` may not read the settings."""
-        follow_ms = edge.follow_ms(self.target)
+        follow_ms = edge.ms_until_routed_to(self.target)
         explanation = f"The new leader loads its data, and the edge takes up to {follow_ms / 1000:g} s to notice it"
         edge_wait = Wait(PROXY, 0, TAKEOVER_MS + follow_ms, explanation, proxy="the edge")
         raft_wait = server.raft_wait(_raft_timeout(self.target, "HeartbeatTimeout"))

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components import edge
-from blinkchamber.components.deployed import Deployed, Group
+from blinkchamber.components.deployed import Deployed, InstanceGroup
 from chaosblink.components.server import Answer, Bound, Http, Known, Page
 from chaosblink.instances import Instance
 
@@ -26,7 +26,7 @@ class Videoapp(Deployed):
     name = "videoapp"
     title = "video application"
     port = 8082
-    groups = (Group("videoapp"),)
+    groups = (InstanceGroup("videoapp"),)
     question = Http("/status")
     intervals: ClassVar = {"upload": 200}  # ms between the test client's uploads
     deadline_ms = 5000  # a chunk is written to three replicas
@@ -47,5 +47,5 @@ class Videoapp(Deployed):
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead instance."""
-        leave_ms = edge.leave_ms(self.target)
+        leave_ms = edge.ms_until_routed_away(self.target)
         return Bound(leave_ms, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leave_ms})

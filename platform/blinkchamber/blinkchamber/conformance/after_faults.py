@@ -8,7 +8,7 @@ from pathlib import Path
 
 from blinkchamber.conformance import job
 from blinkchamber.lifecycle import cluster_life
-from blinkchamber.lifecycle.platform_life import REDUNDANT_WITHIN
+from blinkchamber.lifecycle.platform_life import REDUNDANT_WITHIN_S
 from blinkchamber.lifecycle.status import survey
 from blinkchamber.runs import suite_results
 from chaosblink.experiments.options import Options
@@ -16,7 +16,7 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 
 
-def step(
+def conformance_step_or_none(
     name: str, options: Options, wanted: bool | None, progress: job.Progress
 ) -> Callable[[Target, Path], None] | None:
     """Return the function that runs the suites as the run's last step, or None if they should not run.
@@ -37,12 +37,12 @@ def step(
 def _run_suites(confirm: bool, progress: job.Progress, target: Target, run: Path) -> None:
     """Wait until the platform is redundant again, run the suites, and store their verdicts in the folder `run`."""
     progress("running the conformance suites")
-    with job.shared(target):  # keeps chaos runs away
-        _, gaps = survey(target, REDUNDANT_WITHIN, progress)  # why each component is not redundant
+    with job.hold_shared(target):  # keeps chaos runs away
+        _, gaps = survey(target, REDUNDANT_WITHIN_S, progress)  # why each component is not redundant
         if gaps:
             why = "; ".join(f"{component}: {gap}" for component, gap in gaps.items())
-            suite_results.store_absence(run, "conformance", f"the platform did not recover from the faults ({why})")
+            suite_results.fail_for_absence(run, "conformance", f"the platform did not recover from the faults ({why})")
             return
-        retries = job.AGAIN if confirm else ()
-        options = [f"-n{job.WORKERS}", "--disable-warnings", *retries]
-        job.record(target, run, job.suites(), options)
+        retries = job.RERUN_OPTIONS if confirm else ()
+        options = [f"-n{job.DEFAULT_WORKERS}", "--disable-warnings", *retries]
+        job.run_and_store_verdicts(target, run, job.conformance_files(), options)

@@ -27,7 +27,7 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
-WITHIN_S = 15.0
+API_TIMEOUT_S = 15.0
 NAME = "app.kubernetes.io/name"
 
 
@@ -52,13 +52,13 @@ def api_client(target: Target, token: str = "") -> Iterator[httpx.Client]:
         base_url=api.configuration.host,
         verify=trust,
         headers={"Authorization": f"Bearer {token}"} if token else api.credentials(),
-        timeout=WITHIN_S,
+        timeout=API_TIMEOUT_S,
         trust_env=False,
     ) as client:
         yield client
 
 
-def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[Json]:
+def list_objects(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[Json]:
     """Return all objects of a kind in the platform's namespaces, for instance `apis/policy/v1:poddisruptionbudgets`.
 
     PlatformError if a list is refused.
@@ -71,16 +71,20 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
     return objects
 
 
-def pods(target: Target) -> list[Json]:
+def platform_pods(target: Target) -> list[Json]:
     """Return the platform's pods, including those of Jobs, but not the suite's pod for testing network policies."""
-    found = [pod for pod in listed(target, "api/v1:pods") if pod["metadata"]["name"] != chart_names.STRANGER]
+    found = [
+        pod
+        for pod in list_objects(target, "api/v1:pods")
+        if pod["metadata"]["name"] != chart_names.UNPRIVILEGED_TEST_POD
+    ]
     assert found, "the platform has no pod"
     return found
 
 
-def serving(target: Target) -> list[Json]:
+def running_server_pods(target: Target) -> list[Json]:
     """Return the running pods of servers, without those of Jobs."""
-    return [pod for pod in pods(target) if pod["status"].get("phase") == "Running" and _is_of_server(pod)]
+    return [pod for pod in platform_pods(target) if pod["status"].get("phase") == "Running" and _is_of_server(pod)]
 
 
 def _is_of_server(pod: Json) -> bool:
@@ -93,7 +97,7 @@ def full_name(pod: Json) -> str:
     return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
 
 
-def containers(pod: Json) -> list[Json]:
+def containers_of(pod: Json) -> list[Json]:
     """Return all containers of a pod, init containers first."""
     return [*pod["spec"].get("initContainers", []), *pod["spec"]["containers"]]
 
@@ -101,30 +105,30 @@ def containers(pod: Json) -> list[Json]:
 BUDGETS = "apis/policy/v1:poddisruptionbudgets"
 
 
-def budgets(target: Target, component: str) -> list[Json]:
+def disruption_budgets(target: Target, component: str) -> list[Json]:
     """Return a component's PodDisruptionBudgets: one, or for Redis one per set."""
     found = [
         one
-        for one in listed(target, BUDGETS)
+        for one in list_objects(target, BUDGETS)
         if one["spec"]["selector"]["matchLabels"].get(COMPONENT_LABEL) == component
     ]
     assert found, f"{component} has no budget"
     return found
 
 
-def covered(target: Target, budget: Json) -> list[Json]:
+def pods_covered_by(target: Target, budget: Json) -> list[Json]:
     """Return the pods that a budget selects."""
     wanted = budget["spec"]["selector"]["matchLabels"].items()
-    matching = [pod for pod in serving(target) if wanted <= pod["metadata"]["labels"].items()]
+    matching = [pod for pod in running_server_pods(target) if wanted <= pod["metadata"]["labels"].items()]
     return [pod for pod in matching if pod["metadata"]["namespace"] == budget["metadata"]["namespace"]]
 
 
 KUBECTL_WITHIN_S = 120.0
-Where = tuple[str, str]
+PodAddress = tuple[str, str]
 """Namespace and pod."""
 
 
-def program() -> str:
+def kubectl_path() -> str:
     """Return the path of kubectl, from PATH or from the local kind cluster; PlatformError if there is none."""
     found = shutil.which("kubectl") or shutil.which("kubectl", path=str(chart_names.kind_cache() / "bin"))
     if not found:
@@ -147,30 +151,30 @@ class Kubectl:
     """Runs kubectl in one context. Pass secrets as `stdin`, never as arguments."""
 
     context: str
-    done: list[tuple[str, float]] = field(default_factory=list)
+    history: list[tuple[str, float]] = field(default_factory=list)
     """All commands so far, without the context, and their seconds."""
 
-    def tried(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> CommandResult:
+    def run_unchecked(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> CommandResult:
         """Run a command and return its result, also if it fails; PlatformError after `within` seconds."""
         began = time.monotonic()
-        command = [program(), f"--context={self.context}", *arguments]
+        command = [kubectl_path(), f"--context={self.context}", *arguments]
         try:
             ended = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=within)
         except subprocess.TimeoutExpired:
             raise PlatformError(f"kubectl {shlex.join(arguments)} did not end within {within:g} s") from None
         seconds = time.monotonic() - began
-        self.done.append((shlex.join(["kubectl", *arguments]), seconds))
+        self.history.append((shlex.join(["kubectl", *arguments]), seconds))
         return CommandResult(ended.returncode, ended.stdout, ended.stderr, seconds)
 
     def __call__(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
         """Run a command and return its standard output; PlatformError if it fails."""
-        done = self.tried(*arguments, stdin=stdin, within=within)
+        done = self.run_unchecked(*arguments, stdin=stdin, within=within)
         if done.code:
             errors = " ".join(done.stderr.split())[-300:]
             raise PlatformError(f"kubectl {shlex.join(arguments)} ended with {done.code}: {errors}")
         return done.stdout
 
-    def typed(self, *arguments: str, prompt: str, answer: str, within: float = KUBECTL_WITHIN_S) -> None:
+    def run_with_prompt(self, *arguments: str, prompt: str, answer: str, within: float = KUBECTL_WITHIN_S) -> None:
         """Run a command in a terminal and type the answer at its prompt; the command must not echo it.
 
         PlatformError if it fails, or does not prompt or end within `within` seconds.
@@ -178,7 +182,7 @@ class Kubectl:
         began = time.monotonic()
         shown = f"kubectl {shlex.join(arguments)}"
         command = [f"--context={self.context}", *arguments]
-        terminal = pexpect.spawn(program(), command, timeout=within, encoding="utf-8", codec_errors="replace")
+        terminal = pexpect.spawn(kubectl_path(), command, timeout=within, encoding="utf-8", codec_errors="replace")
         try:
             terminal.expect_exact(prompt)
             terminal.send(f"{answer}\r")
@@ -187,19 +191,19 @@ class Kubectl:
             raise PlatformError(f"{shown} did not ask for input, or did not end") from None
         finally:
             terminal.close(force=True)
-            self.done.append((shown, time.monotonic() - began))
+            self.history.append((shown, time.monotonic() - began))
         output = " ".join(terminal.before.split())
         if answer in output:
             raise PlatformError(f"{shown} showed what was typed")
         if terminal.exitstatus:
             raise PlatformError(f"{shown} ended with {terminal.exitstatus}: {output[-300:]}")
 
-    def inside(self, where: Where, *command: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
+    def run_in_pod(self, where: PodAddress, *command: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
         """Run a command in a pod with `kubectl exec`, and pass standard input if there is any."""
-        return self(*executing(where, command, bool(stdin)), stdin=stdin, within=within)
+        return self(*exec_arguments(where, command, bool(stdin)), stdin=stdin, within=within)
 
 
-def executing(where: Where, command: tuple[str, ...], stdin: bool = False) -> tuple[str, ...]:
+def exec_arguments(where: PodAddress, command: tuple[str, ...], stdin: bool = False) -> tuple[str, ...]:
     """Return the arguments of `kubectl exec` as written in the owner's document."""
     namespace, pod = where
     return ("exec", *(["-i"] if stdin else []), "-n", namespace, pod, "--", *command)
@@ -208,7 +212,7 @@ def executing(where: Where, command: tuple[str, ...], stdin: bool = False) -> tu
 WITH_FIRST_LINE = 'read -r {name}; export {name}; exec "$@"'
 
 
-def with_secret(name: str, *command: str) -> tuple[str, ...]:
+def with_variable_from_stdin(name: str, *command: str) -> tuple[str, ...]:
     """Return a command that reads environment variable `name` from the first line of its standard input.
 
     This replaces `export` in a shell of the pod; an argument would be visible in the process list.

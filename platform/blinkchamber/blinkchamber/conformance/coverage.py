@@ -18,7 +18,7 @@ from chaosblink.system import yaml_files
 from chaosblink.system.locations import ROOT
 
 TARGETS = ("local", "kubernetes")
-NOTHING = "none yet"
+EMPTY_CELL = "none yet"
 
 
 MAIL = ("mailfront", "postfix", "dovecot", "webmail")
@@ -54,11 +54,11 @@ REQUIREMENTS = (
 )
 
 
-def text(root: Path = ROOT) -> str:
+def coverage_page(root: Path = ROOT) -> str:
     """Return the whole page."""
     experiments = {target: _experiments(root, target) for target in TARGETS}
     all_promises = promises.load()
-    rows = [_line(row, root, experiments, all_promises) for row in REQUIREMENTS]
+    rows = [_row_cells(row, root, experiments, all_promises) for row in REQUIREMENTS]
     heads = ["row of the owner's document", "conformance, local", "conformance, Kubernetes", "chaos, local"]
     heads += ["chaos, Kubernetes", "promises"]
     lines = [
@@ -68,11 +68,11 @@ def text(root: Path = ROOT) -> str:
         "each target, which experiments break the row's components, and how many promises judge those experiments. "
         "Experiments in `experiments/kubernetes/` need a cluster; most others run on both targets.",
         "",
-        _cells(heads),
-        _cells(["---"] * len(heads)),
-        *(_cells(row) for row in rows),
+        _markdown_row(heads),
+        _markdown_row(["---"] * len(heads)),
+        *(_markdown_row(row) for row in rows),
         "",
-        *_uncovered(root, experiments["kubernetes"]),
+        *_lines_on_unassigned(root, experiments["kubernetes"]),
     ]
     return "\n".join(lines).rstrip() + "\n"
 
@@ -81,11 +81,11 @@ Experiments = dict[str, list[str]]
 """Tags of the experiments by name."""
 
 
-def _line(
+def _row_cells(
     row: Requirement, root: Path, experiments: dict[str, Experiments], all_promises: list[promises.Promise]
 ) -> list[str]:
     """Return the cells of one requirement's row. `experiments` has those of each target."""
-    counts = [sum(tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
+    counts = [sum(conformance_tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
     chosen = {
         target: [name for name, tags in experiments[target].items() if _is_about(row, tags)] for target in TARGETS
     }
@@ -93,9 +93,9 @@ def _line(
     judged = [promise for promise in all_promises if on_any_target.intersection(promise.experiments)]
     return [
         row.title,
-        *[f"{count} tests" if count else NOTHING for count in counts],
-        *[", ".join(chosen[target]) or NOTHING for target in TARGETS],
-        str(len(judged)) if judged else NOTHING,
+        *[f"{count} tests" if count else EMPTY_CELL for count in counts],
+        *[", ".join(chosen[target]) or EMPTY_CELL for target in TARGETS],
+        str(len(judged)) if judged else EMPTY_CELL,
     ]
 
 
@@ -124,21 +124,21 @@ class Tests(list[tuple[str, tuple[str, ...]]]):
         return sum(target in targets for _, targets in self)
 
 
-def tests(root: Path, suite: str) -> Tests:
+def conformance_tests(root: Path, suite: str) -> Tests:
     """Return the conformance tests in one folder of `suites/`; parametrised ones count once."""
     folder = root / "suites" / suite
     pattern = "test_*.py" if suite in ("findings", "procedures") else "test_conformance*.py"
     functions = Tests()
     for path in sorted(folder.glob(pattern)):
         module = ast.parse(path.read_text())
-        file_marks = [one.value for one in module.body if isinstance(one, ast.Assign) and _is_mark(one)]
+        file_marks = [one.value for one in module.body if isinstance(one, ast.Assign) and _assigns_pytestmark(one)]
         for node in ast.walk(module):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name.startswith("test_"):
                 functions.append((f"{path.name}::{node.name}", _targets([*node.decorator_list, *file_marks])))
     return functions
 
 
-def _is_mark(assigned: ast.Assign) -> bool:
+def _assigns_pytestmark(assigned: ast.Assign) -> bool:
     return [ast.unparse(name) for name in assigned.targets] == ["pytestmark"]
 
 
@@ -150,11 +150,11 @@ def _targets(marks: list[ast.expr]) -> tuple[str, ...]:
     return TARGETS
 
 
-def _uncovered(root: Path, experiments: Experiments) -> list[str]:
+def _lines_on_unassigned(root: Path, experiments: Experiments) -> list[str]:
     """Return lines for the suites and experiments that belong to no row, so that none is omitted silently."""
     folders = {path.parent.name for path in (root / "suites").glob("*/test_*.py")}
     covered = {suite for row in REQUIREMENTS for suite in row.suites}
-    suites = sorted(name for name in folders - covered if tests(root, name))
+    suites = sorted(name for name in folders - covered if conformance_tests(root, name))
     loose = sorted(name for name, tags in experiments.items() if not any(_is_about(row, tags) for row in REQUIREMENTS))
     lines = []
     if suites:
@@ -164,9 +164,9 @@ def _uncovered(root: Path, experiments: Experiments) -> list[str]:
     return lines
 
 
-def _cells(cells: list[str]) -> str:
+def _markdown_row(cells: list[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
 if __name__ == "__main__":
-    print(text(), end="")
+    print(coverage_page(), end="")

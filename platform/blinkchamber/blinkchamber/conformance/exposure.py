@@ -20,7 +20,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.system.redaction import ways_to_write
 
-WITHIN_S = 20.0
+COMMAND_TIMEOUT_S = 20.0
 DOES_NOT_APPLY = "does not apply: "
 """Marks the reason of a skip, which is all that pytest hands on."""
 
@@ -30,7 +30,7 @@ def does_not_apply(why: str) -> NoReturn:
     pytest.skip(DOES_NOT_APPLY + why)
 
 
-def deployed(target: Target, component: str) -> list[Instance]:
+def instances_or_skip(target: Target, component: str) -> list[Instance]:
     """Return a component's instances; skip the test if there is none, because a loop over nothing checks nothing."""
     instances = target.instances(component)
     if not instances:
@@ -38,7 +38,7 @@ def deployed(target: Target, component: str) -> list[Instance]:
     return instances
 
 
-def inside(target: Target, instance: Instance, command: list[str]) -> str:
+def run_in_instance(target: Target, instance: Instance, command: list[str]) -> str:
     """Run a command in an instance and return its standard output; PlatformError if it fails.
 
     Skips the test if the target does not support this. In a cluster, only conformance runs have the right to do it.
@@ -51,20 +51,23 @@ def inside(target: Target, instance: Instance, command: list[str]) -> str:
     if enter is None:
         does_not_apply(f"a {target.kind} platform does not support commands inside an instance")
     line, variables = enter(instance, command)
-    done = subprocess.run(line, env=variables, capture_output=True, text=True, check=False, timeout=WITHIN_S)
+    done = subprocess.run(line, env=variables, capture_output=True, text=True, check=False, timeout=COMMAND_TIMEOUT_S)
     if done.returncode:
         raise PlatformError(f"{instance.name}: {command[0]} failed: {' '.join(done.stderr.split())[-300:]}")
     return done.stdout
 
 
-TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+TOKEN_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 # The shell scripts of an inspection print three sections, separated by the byte 2: the files in $SECRETS, "token" if
 # there is one, and the environments. Each environment begins with the byte 1, its folder in /proc, and a zero byte.
-LIST_SECRETS = (
-    f'[ ! -e "$SECRETS" ] || ls "$SECRETS" || exit; printf "\\002"; [ ! -e {TOKEN} ] || echo token; printf "\\002";'
+LIST_SECRETS_SCRIPT = (
+    '[ ! -e "$SECRETS" ] || ls "$SECRETS" || exit; printf "\\002"; '
+    f'[ ! -e {TOKEN_FILE} ] || echo token; printf "\\002";'
 )
 # Only a process's owner may read its environment, and the command runs as the server's user.
-ENVIRONMENTS = ' for p in /proc/[0-9]*; do printf "\\001%s\\0" "$p"; cat "$p/environ" 2>/dev/null; done; true'
+DUMP_ENVIRONMENTS_SCRIPT = (
+    ' for p in /proc/[0-9]*; do printf "\\001%s\\0" "$p"; cat "$p/environ" 2>/dev/null; done; true'
+)
 
 
 class Inspection(NamedTuple):
@@ -72,18 +75,18 @@ class Inspection(NamedTuple):
 
     environments: dict[str, bytes]
     """The environment of each process, by its pid and program name."""
-    handed: frozenset[str]
+    secret_files: frozenset[str]
     """The names of the files in `$SECRETS`."""
     token: bool
     """Whether it has the token of a Kubernetes service account."""
 
 
-def inspect(target: Any, instance: Instance) -> Inspection:
+def inspect_instance(target: Any, instance: Instance) -> Inspection:
     """Inspect an instance once and cache the result, because starting a program there takes 0.3 s in a cluster.
 
     Short-lived processes may end before they are read. RuntimeError if no environment could be read.
     """
-    inspection = _inspected(target, instance)
+    inspection = _inspect_once(target, instance)
     if not inspection.environments:
         raise RuntimeError(f"{instance.name}: the environment of no process could be read")
     return inspection
@@ -94,14 +97,14 @@ def has_token(target: Any, instance: Instance) -> bool:
 
     This needs no environment. The kernel hides that of a process which has changed its user, as Postfix's have.
     """
-    return _inspected(target, instance).token
+    return _inspect_once(target, instance).token
 
 
 @functools.cache
-def _inspected(target: Any, instance: Instance) -> Inspection:
+def _inspect_once(target: Any, instance: Instance) -> Inspection:
     local = target.kind == "local"
-    script = LIST_SECRETS if local else LIST_SECRETS + ENVIRONMENTS
-    file_names, token, dump = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
+    script = LIST_SECRETS_SCRIPT if local else LIST_SECRETS_SCRIPT + DUMP_ENVIRONMENTS_SCRIPT
+    file_names, token, dump = run_in_instance(target, instance, ["sh", "-c", script]).split("\2", 2)
     if local:  # the processes are on this machine, so we read their environments directly
         environments = dict(filter(None, map(_environment, target.processes(instance))))
     else:
@@ -110,7 +113,7 @@ def _inspected(target: Any, instance: Instance) -> Inspection:
 
 
 def _environments_in(dump: str) -> dict[str, bytes]:
-    """Parse the output of `ENVIRONMENTS`; empty if the server's own environment is missing."""
+    """Parse the output of `DUMP_ENVIRONMENTS_SCRIPT`; empty if the server's own environment is missing."""
     parts = [text.partition("\0") for text in dump.split("\1")]
     environments = {process: environment.encode() for process, _, environment in parts if environment}
     # Process 1 is the server. Without it, we may have read only the inspection's own processes.
@@ -176,11 +179,11 @@ def _secrets(files: dict[str, bytes]) -> Iterable[tuple[str, bytes]]:
             yield name, content.strip()
 
 
-def named_in(content: bytes, secrets: dict[bytes, str]) -> list[str]:
+def secrets_named_in(content: bytes, secrets: dict[bytes, str]) -> list[str]:
     """Return the names of the secrets that a text contains."""
     return sorted({name for text, name in secrets.items() if text in content})
 
 
-def arguments() -> bytes:
+def all_command_lines() -> bytes:
     """Return the command lines of all processes on this machine."""
     return subprocess.run(["ps", "-eww", "-o", "args"], capture_output=True, check=True).stdout

@@ -16,11 +16,11 @@ from typing import Any
 import httpx
 
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster.release import rendered
+from blinkchamber.chart.chart_values import merge_as_helm
+from blinkchamber.cluster.release import render_chart
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.components.vault import HOST
-from blinkchamber.conformance.cluster import Kubectl, Where
+from blinkchamber.conformance.cluster import Kubectl, PodAddress
 from chaosblink.components import https
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -28,7 +28,7 @@ from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.waiting import wait_or_fail
 
-APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY)}
+APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY_DEPLOYMENT)}
 """Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
 
 
@@ -73,19 +73,19 @@ def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
 
 
 UP_WITHIN_S = 90.0
-AUTOMATIC = "VAULT_AUTO_UNSEAL"
+AUTO_UNSEAL_VARIABLE = "VAULT_AUTO_UNSEAL"
 """The variable that tells Vault's start script whether to unseal the server automatically."""
 
 
 @contextmanager
-def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_itself: bool) -> Iterator[Where]:
+def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_itself: bool) -> Iterator[PodAddress]:
     """Start a Vault and yield its namespace and pod when it answers; PlatformError if it does not.
 
     It shares only the platform's seal key, so that it can read the platform's snapshots.
     """
     namespace = f"{names.NAMESPACE}-fresh-{secrets.token_hex(3)}"
     applier = Applier(api)
-    objects = _objects(api, namespace, settings, unseals_itself)
+    objects = _objects_to_create(api, namespace, settings, unseals_itself)
     try:
         applier.apply(objects)
         where = (namespace, "vault-0")
@@ -95,42 +95,44 @@ def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_it
         applier.remove(objects[:1])  # the namespace
 
 
-def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
+def _until_it_answers(kubectl: Kubectl, where: PodAddress) -> None:
     namespace, pod = where
-    commands_before = len(kubectl.done)
+    commands_before = len(kubectl.history)
 
     def answers() -> bool:
-        return "Seal Type" in kubectl.tried("exec", "-n", namespace, pod, "--", "vault", "status").stdout
+        return "Seal Type" in kubectl.run_unchecked("exec", "-n", namespace, pod, "--", "vault", "status").stdout
 
     try:
         wait_or_fail(answers, UP_WITHIN_S, f"the fresh Vault in {namespace} answers", every=0.5)
     finally:
-        del kubectl.done[commands_before:]  # a test reports its commands, and these checks are not among them
+        del kubectl.history[commands_before:]  # a test reports its commands, and these checks are not among them
 
 
-def _objects(api: Api, namespace: str, settings: dict[str, Any], unseals_itself: bool) -> list[Json]:
+def _objects_to_create(api: Api, namespace: str, settings: dict[str, Any], unseals_itself: bool) -> list[Json]:
     """Return the objects to create. The namespace comes first, because deleting it deletes the others."""
-    stateful_set, config_map = _rendered(settings, unseals_itself)
+    stateful_set, config_map = _render_single_vault(settings, unseals_itself)
     objects: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
-    for name, keys in ((chart_names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
+    for name, keys in ((chart_names.PASSWORDS_SECRET, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
         values = api.secret("blinkchamber", name)
         data = {key: base64.b64encode(values[key]).decode() for key in keys}
-        objects.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
-    objects.append({**config_map, "metadata": _named(config_map["metadata"]["name"], namespace)})
+        objects.append({"apiVersion": "v1", "kind": "Secret", "metadata": _metadata(name, namespace), "data": data})
+    objects.append({**config_map, "metadata": _metadata(config_map["metadata"]["name"], namespace)})
     pod = {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": _named("vault-0", namespace),
+        "metadata": _metadata("vault-0", namespace),
         "spec": _standalone_pod(stateful_set),
     }
     return [*objects, pod]
 
 
-def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Json]:
+def _render_single_vault(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Json]:
     """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
     alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
-    chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
-    by_kind = {each["kind"]: each for each in rendered(chosen, "/templates/vault.yaml")}
+    chosen = merge_as_helm(
+        settings, {"vault": {**alone, "env": {AUTO_UNSEAL_VARIABLE: "true" if unseals_itself else "false"}}}
+    )
+    by_kind = {each["kind"]: each for each in render_chart(chosen, "/templates/vault.yaml")}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
 
 
@@ -149,10 +151,10 @@ def _standalone_pod(stateful_set: Json) -> Json:
     return spec
 
 
-def _named(name: str, namespace: str) -> Json:
+def _metadata(name: str, namespace: str) -> Json:
     return {"name": name, "namespace": namespace}
 
 
-def initialise(kubectl: Kubectl, where: Where) -> Json:
+def initialise(kubectl: Kubectl, where: PodAddress) -> Json:
     """Run `vault operator init` on a fresh Vault and return its answer, which must not be logged."""
-    return dict(json.loads(kubectl.inside(where, "vault", "operator", "init", "-format=json")))
+    return dict(json.loads(kubectl.run_in_pod(where, "vault", "operator", "init", "-format=json")))

@@ -18,13 +18,13 @@ import click
 
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import mounted_secret_forms, secret_forms
-from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
+from blinkchamber.conformance.verdict_list import VerdictCollector, pytest_command_for
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.lifecycle.platform_life import running_platform
 from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suite_results
-from blinkchamber.runs.suites import INTERRUPTED, try_files
+from blinkchamber.runs.suites import INTERRUPTED_EXIT_CODE, run_pytest
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -37,12 +37,12 @@ from chaosblink.system.locations import IN_CHECKOUT
 from chaosblink.system.terminal import aligned
 from chaosblink.waiting import until
 
-TURN_S = 180.0
+TURN_WITHIN_S = 180.0
 """Seconds that a test waits for its turn: longer than all other tests of a run take together."""
 
 
 @contextmanager
-def shared(target: Target) -> Iterator[None]:
+def hold_shared(target: Target) -> Iterator[None]:
     """Share the platform with other conformance runs; PlatformError at once while a chaos run holds it."""
     # a chaos run uses filelock, which takes the same kernel lock (flock) and never removes the file
     with (target.state / "lock").open("a") as file:
@@ -52,21 +52,21 @@ def shared(target: Target) -> Iterator[None]:
 
 
 @contextmanager
-def turn(target: Target, alone: bool) -> Iterator[None]:
-    """Wait until a test may run: alone, or together with other tests that need not be alone. Timeout after `TURN_S`."""
+def hold_for_one_test(target: Target, alone: bool) -> Iterator[None]:
+    """Wait until a test may run: alone, or with other tests that need not be alone. Timeout after `TURN_WITHIN_S`."""
     mode = fcntl.LOCK_EX if alone else fcntl.LOCK_SH
     with (target.state / "conformance.lock").open("a") as file:
-        until(lambda: try_lock(file, mode), TURN_S, "the test's turn on the platform", every=0.05)
+        until(lambda: try_lock(file, mode), TURN_WITHIN_S, "the test's turn on the platform", every=0.05)
         yield
 
 
 Progress = Callable[[str], None]
-WORKERS = 3
+DEFAULT_WORKERS = 3
 """On two cores, a fourth worker makes the suites no quicker."""
-AGAIN = ("--reruns=1", "--reruns-delay=10")
+RERUN_OPTIONS = ("--reruns=1", "--reruns-delay=10")
 """Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
 _REASONS_SHOWN = 4
-PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
+TEST_FILE_PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
 """The test files. suites/findings comes first: its tests take longest, and would otherwise run alone at the end."""
 
 
@@ -85,45 +85,47 @@ def run_conformance(
     `names` are folders of `suites/` (default: all). `into` is the folder of a chaos run whose report should include the
     verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
     """
-    chosen = suites(names)
+    chosen = conformance_files(names)
     if workers is None:
-        workers = WORKERS
+        workers = DEFAULT_WORKERS
     if cluster := cluster_life.selected_cluster(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         if confirm:
             command.append("--confirm")
-        suite_results.remember(name, "conformance", None)  # `run --include` must not find an older result
+        suite_results.remember_latest(name, "conformance", None)  # `run --include` must not find an older result
         code, folders = cluster.run(command, overrides, keep, progress)
         for folder in folders:
-            suite_results.remember(name, "conformance", folder)
+            suite_results.remember_latest(name, "conformance", folder)
             if into and (folder / CONFORMANCE).exists():
-                suite_results.store(into, suite_results.stored(folder / CONFORMANCE))
+                suite_results.store(into, suite_results.read_verdicts(folder / CONFORMANCE))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
     with ExitStack() as held:
         target = held.enter_context(running_platform(name, overrides, keep, progress))
-        held.enter_context(shared(target))
+        held.enter_context(hold_shared(target))
         if target.kind == "kubernetes":  # only the cluster's lease excludes runs from other machines
             held.enter_context(target.hold())
-        return _run_and_report(target, "conformance", chosen, [f"-n{workers}", *(AGAIN if confirm else ())], into=into)
+        return _run_and_report(
+            target, "conformance", chosen, [f"-n{workers}", *(RERUN_OPTIONS if confirm else ())], into=into
+        )
 
 
-SOAKED = {"events": "eventrelay", "mails": "mail", "films": "videoapp"}
+SUITE_BY_SOAK_SUBJECT = {"events": "eventrelay", "mails": "mail", "films": "videoapp"}
 """What can be sent during a series of kills, and the suite that judges it."""
 
 
 def run_soak(
     name: str, what: str, number: int, seed: int, keep: bool, overrides: tuple[str, ...], progress: Progress
 ) -> int:
-    """Send a large number of `SOAKED` during a series of kills; same exit codes as `run_conformance`."""
+    """Send a large number of `SUITE_BY_SOAK_SUBJECT` during a series of kills; same exit codes as `run_conformance`."""
     command = ["soak", f"--{what}={number}", f"--seed={seed}"]
     if cluster := cluster_life.selected_cluster(name):
         return cluster.run(command, overrides, keep, progress)[0]
     with running_platform(name, overrides, keep, progress) as target:
         again = " ".join(["chaosblink", *command, target.options]).rstrip()
         options = ["-n0", f"--soak={number}", f"--seed={seed}"]
-        files = [SUITES / SOAKED[what] / "test_soak.py"]
+        files = [SUITES / SUITE_BY_SOAK_SUBJECT[what] / "test_soak.py"]
         return _run_and_report(target, "soak", files, options, command=again, secrets=mounted_secret_forms)
 
 
@@ -134,17 +136,17 @@ def run_procedures(name: str, only: str) -> int:
     """
     if not cluster_life.selected_cluster(name):
         raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
-    suite_results.remember(name, "procedures", None)  # `run --include` must not find an older result
-    cluster.program()  # fails early without kubectl
+    suite_results.remember_latest(name, "procedures", None)  # `run --include` must not find an older result
+    cluster.kubectl_path()  # fails early without kubectl
     target = open_target(name)
     files = sorted((SUITES / "procedures").glob("test_*.py"))
-    with shared(target), target.hold():
+    with hold_shared(target), target.hold():
         return _run_and_report(target, "procedures", files, ["-n0", "-k", only])
 
 
-def suites(names: tuple[str, ...] = ()) -> list[Path]:
+def conformance_files(names: tuple[str, ...] = ()) -> list[Path]:
     """Return the files with conformance tests, the slowest first; PlatformError for a folder without any."""
-    files = [path for pattern in PATTERNS for path in sorted(SUITES.glob(pattern))]
+    files = [path for pattern in TEST_FILE_PATTERNS for path in sorted(SUITES.glob(pattern))]
     known = sorted({path.parent.name for path in files})
     if unknown := [name for name in names if name not in known]:
         raise PlatformError(f"no conformance suite {unknown[0]!r}; there are {', '.join(known)}")
@@ -171,18 +173,18 @@ def _run_and_report(
         run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing
         plan_facts.write(folder, {"seed": None, "rounds": []})
-    verdicts = record(target, folder, files, options, command, secrets)
+    verdicts = run_and_store_verdicts(target, folder, files, options, command, secrets)
     if not into:
         run_facts.update(folder, {"duration_s": round(time.monotonic() - began, 1)})
         if kind == "procedures":
-            suite_results.remember(target.name, kind, folder)
+            suite_results.remember_latest(target.name, kind, folder)
     page = publish(folder)
-    _print(verdicts)
+    _print_verdicts(verdicts)
     click.echo(f"report: {page}")
     return decide(folder).code
 
 
-def record(
+def run_and_store_verdicts(
     target: Target,
     folder: Path,
     files: Iterable[Path],
@@ -191,7 +193,7 @@ def record(
     secrets: Callable[[Target], dict[bytes, str]] = secret_forms,
 ) -> list[Verdict]:
     """Run test files, and store their verdicts in a run's folder."""
-    listed = VerdictList()
+    listed = VerdictCollector()
     # suites/plugin.py orders the tests, so xdist must not. Its `loadgroup` mode hangs when a dead worker is replaced,
     # so none is replaced, and the tests that did not run count as unknown.
     shared_options = [
@@ -200,20 +202,20 @@ def record(
         "--no-loadscope-reorder",
         "--max-worker-restart=0",
     ]
-    code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
+    code = run_pytest(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
     verdicts = listed.verdicts(secrets(target), lambda test: command or _command_to_repeat(target, test))
     suite_results.store(folder, verdicts)
-    _store_ending(folder, code, {verdict.verdict for verdict in verdicts})
+    _record_abnormal_end(folder, code, {verdict.verdict for verdict in verdicts})
     return verdicts
 
 
-def _store_ending(folder: Path, code: int, outcomes: set[str]) -> None:
+def _record_abnormal_end(folder: Path, code: int, outcomes: set[str]) -> None:
     """Fail the run if pytest was interrupted, or if it failed or passed nothing and no verdict says so."""
     failure_id = "suites-end"
     ending = failure_id, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}"
     went_wrong = code != 0 or "pass" not in outcomes
     verdicts_show_it = "fail" in outcomes or "unknown" in outcomes
-    if code == INTERRUPTED:
+    if code == INTERRUPTED_EXIT_CODE:
         circumstances.fail(folder, circumstances.RunFailure(*ending, code=130))
     elif went_wrong and not verdicts_show_it:
         circumstances.fail(folder, circumstances.RunFailure(*ending))
@@ -224,7 +226,7 @@ def _store_ending(folder: Path, code: int, outcomes: set[str]) -> None:
 def _command_to_repeat(target: Target, test: str) -> str:
     """Return the command that repeats a test: alone in a local checkout, else with its whole suite."""
     if target.kind == "local" and IN_CHECKOUT:
-        return by_pytest(test)
+        return pytest_command_for(test)
     # `test` looks like suites/vault/test_conformance.py::test_quorum[vault-0]
     folder = Path(test.partition("::")[0]).parent.name
     name = test.rpartition("::")[2].partition("[")[0]
@@ -233,7 +235,7 @@ def _command_to_repeat(target: Target, test: str) -> str:
     return " ".join(f"chaosblink conformance {target.options} --suite {folder}".split())
 
 
-def _print(verdicts: list[Verdict]) -> None:
+def _print_verdicts(verdicts: list[Verdict]) -> None:
     """Print each component's counts, then the broken promises, then the main reasons why tests were not run."""
     by_component: dict[str, list[Verdict]] = {}
     for each in verdicts:

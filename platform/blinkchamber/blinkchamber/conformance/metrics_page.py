@@ -11,11 +11,11 @@ def samples(text: str, name: str) -> list[Sample]:
     return [one for family in text_string_to_metric_families(text) for one in family.samples if one.name == name]
 
 
-def fires(text: str, name: str) -> list[Sample]:
+def zero_samples(text: str, name: str) -> list[Sample]:
     """Return the series that `name == 0` selects; an alert with this expression fires once for each of them."""
     return [one for one in samples(text, name) if one.value == 0]
 
 
-def names(text: str) -> set[str]:
+def series_names(text: str) -> set[str]:
     """Return the names of all series on the page."""
     return {sample.name for family in text_string_to_metric_families(text) for sample in family.samples}

@@ -18,25 +18,25 @@ from typing import Any
 
 import httpx
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.local import preflight
 from blinkchamber.locations import CHART
 from chaosblink.system.environment import minimal
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 
-COMES_UP_WITHIN = 30.0
-NOBODY = "127.64.255.254"
+COMES_UP_WITHIN_S = 30.0
+UNUSED_ADDRESS = "127.64.255.254"
 """A loopback address on which nothing listens."""
 
 
-def address() -> str:
+def random_loopback_address() -> str:
     """Return a loopback address that no other process on this machine is likely to use."""
     number = secrets.randbelow(2**16 - 2) + 1
     return f"127.{80 + os.getpid() % 40}.{number // 256}.{number % 256}"  # parallel tests differ in the second octet
 
 
-class Process:
+class ScratchProcess:
     """A server that ends with this process (through the kernel's parent-death signal) or when stopped."""
 
     def __init__(self, command: list[str], log: Path, variables: dict[str, str]) -> None:
@@ -67,7 +67,7 @@ class Process:
 class ScratchVault:
     """One OpenBao server started by the platform's own start script; `token` is its root token once initialised."""
 
-    def __init__(self, folder: Path, authority: Authority, name: str, place: str, seal_key: bytes) -> None:
+    def __init__(self, folder: Path, authority: CertificateAuthority, name: str, place: str, seal_key: bytes) -> None:
         self.name = name
         self.address = place
         self.token = ""
@@ -76,7 +76,7 @@ class ScratchVault:
             (self.folder / part).mkdir(mode=0o700, parents=True)
         write_private(self.folder / "secrets" / "seal-key", seal_key)
         authority.issue(self.folder / "tls", [place], [name])
-        self._process: Process | None = None
+        self._process: ScratchProcess | None = None
         self._scheme = "https"
 
     @property
@@ -101,7 +101,7 @@ class ScratchVault:
             "SECRETS": str(self.folder / "secrets"),
             "TLS": str(self.folder / "tls"),
             "FILES": str(CHART / "files" / "vault"),
-            "BAO": str(preflight.bao()),
+            "BAO": str(preflight.openbao_path()),
             "VAULT_AUTO_UNSEAL": "true" if unseal else "false",
         }
         return self._run(["sh", str(CHART / "files" / "vault" / "start.sh")], variables)
@@ -110,7 +110,8 @@ class ScratchVault:
         """Start the server with the caller's configuration, without the start script."""
         (self.folder / "server.hcl").write_text(configuration)
         return self._run(
-            [str(preflight.bao()), "server", f"-config={self.folder}/server.hcl"], {**minimal(HOME="/"), **variables}
+            [str(preflight.openbao_path()), "server", f"-config={self.folder}/server.hcl"],
+            {**minimal(HOME="/"), **variables},
         )
 
     def start_without_tls(self, token: str) -> ScratchVault:
@@ -118,7 +119,7 @@ class ScratchVault:
         self._scheme = "http"
         self.token = token
         command = [
-            str(preflight.bao()),
+            str(preflight.openbao_path()),
             "server",
             "-dev",
             f"-dev-listen-address={self.address}:8200",
@@ -127,8 +128,8 @@ class ScratchVault:
         return self._run(command, minimal(HOME="/", BAO_DEV_ROOT_TOKEN_ID=token, VAULT_DEV_ROOT_TOKEN_ID=token))
 
     def _run(self, command: list[str], variables: dict[str, str]) -> ScratchVault:
-        self._process = Process(command, self.folder / "log", variables)
-        until(lambda: self._answers() or self._died(), COMES_UP_WITHIN, f"{self.name} answers", every=0.1)
+        self._process = ScratchProcess(command, self.folder / "log", variables)
+        until(lambda: self._answers() or self._died(), COMES_UP_WITHIN_S, f"{self.name} answers", every=0.1)
         return self
 
     def _answers(self) -> bool:
@@ -162,7 +163,7 @@ class ScratchVault:
 
     def until_active(self) -> None:
         """Wait until the server leads and accepts writes."""
-        until(lambda: self.ask("GET", "sys/health").status_code == 200, COMES_UP_WITHIN, f"{self.name} leads")
+        until(lambda: self.ask("GET", "sys/health").status_code == 200, COMES_UP_WITHIN_S, f"{self.name} leads")
 
     def mount_secrets(self) -> None:
         """Mount kv version 2 at `secret/` like the platform, and wait until it accepts writes."""
@@ -193,16 +194,18 @@ class ScratchVault:
         return self.ask("GET", "sys/metrics?format=prometheus").raise_for_status().text
 
 
-class Vaults:
+class ScratchVaultFactory:
     """A folder of scratch servers with the same CA."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder, self._authority = folder, Authority("scratch")
+        self._folder, self._authority = folder, CertificateAuthority("scratch")
         self._servers: list[ScratchVault] = []
 
     def make(self, name: str, seal_key: bytes | None = None) -> ScratchVault:
         """Create a server without starting it; the default is a random seal key."""
-        server = ScratchVault(self._folder, self._authority, name, address(), seal_key or secrets.token_bytes(32))
+        server = ScratchVault(
+            self._folder, self._authority, name, random_loopback_address(), seal_key or secrets.token_bytes(32)
+        )
         self._servers.append(server)
         return server
 
@@ -213,10 +216,10 @@ class Vaults:
 
 
 @contextmanager
-def vaults() -> Iterator[Vaults]:
+def scratch_vaults() -> Iterator[ScratchVaultFactory]:
     """Yield a factory for scratch OpenBao servers, and remove them and their folder at the end."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-scratch-") as folder:
-        factory = Vaults(Path(folder))
+        factory = ScratchVaultFactory(Path(folder))
         try:
             yield factory
         finally:

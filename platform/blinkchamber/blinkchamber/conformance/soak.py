@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psycopg
 
-from blinkchamber.clients.events import read_both_sides
+from blinkchamber.clients.events import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute, events_route
 from chaosblink import components
 from chaosblink.injection.driver import rollback
@@ -27,7 +27,7 @@ from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import parameters_with_password_file
 from chaosblink.waiting import until
 
-KILLS = (
+VICTIMS = (
     "eventrelay/active",
     "eventrelay/consumer",
     "redis/master@1",
@@ -38,7 +38,7 @@ KILLS = (
     "eventrelay/consumer",
 )
 """The victims of one series of kills, as component/role. `@1` is the first Redis master, which has the lists."""
-BATCH = 100
+EVENTS_PER_BATCH = 100
 """Events in one transaction."""
 KILL_TAKES_S = 12.0
 """Approximate seconds between two kills; the events are spread over this time."""
@@ -49,7 +49,7 @@ EVENT_TYPES = ("session.terminated", "user.human.added", "session.token.set")
 
 # All events of a transaction carry one clock reading, as ZITADEL's do. A batch that is repeated after a lost answer
 # does not change the stored one.
-WRITE = b"""
+INSERT_EVENTS = b"""
 WITH clock AS MATERIALIZED (SELECT clock_timestamp() AS at)
 INSERT INTO eventstore.events2
 SELECT 'soak', 'soak', given.id, given.kind, 1, 1, clock.at, '{}', 'chaosblink', 'soak', extract(epoch FROM clock.at),
@@ -60,14 +60,14 @@ ON CONFLICT DO NOTHING
 
 
 @dataclass
-class Soaked:
+class SoakResult:
     """The result: written and delivered events for the checkers, and the number of written ones."""
 
     recorded: Round
     written: int
 
 
-class Writer(threading.Thread):
+class EventWriter(threading.Thread):
     """Writes the events in batches at an even pace, and repeats a failed batch until it is stored."""
 
     def __init__(self, route: EventsRoute, events: int, seconds: float) -> None:
@@ -91,12 +91,12 @@ class Writer(threading.Thread):
         began = time.monotonic()
         connection = None
         while not (self.finished or self.stopping.is_set()):
-            numbers = range(self.written, min(self.written + BATCH, self._events))
+            numbers = range(self.written, min(self.written + EVENTS_PER_BATCH, self._events))
             ids = [f"{self._run}-{number}" for number in numbers]
             types = [EVENT_TYPES[number % len(EVENT_TYPES)] for number in numbers]
             try:
                 connection = connection or psycopg.connect(**self._options, autocommit=True, prepare_threshold=None)
-                connection.execute(WRITE, (ids, types))
+                connection.execute(INSERT_EVENTS, (ids, types))
             except (psycopg.Error, OSError):
                 if connection:
                     connection.close()
@@ -110,15 +110,15 @@ class Writer(threading.Thread):
             connection.close()
 
 
-def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]) -> Soaked:
+def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]) -> SoakResult:
     """Send `events` events during all kills, in an order drawn from `seed`; PlatformError if the platform is in use.
 
     The series of kills repeats until all events are written.
     """
-    kills = list(KILLS)
+    kills = list(VICTIMS)
     random.Random(seed).shuffle(kills)
     store = events_route(target, time.time())
-    writer = Writer(store, events, KILL_TAKES_S * len(kills))
+    writer = EventWriter(store, events, KILL_TAKES_S * len(kills))
     with target.hold():
         writer.start()
         try:
@@ -127,14 +127,14 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
             until(lambda: writer.finished, REDUNDANT_WITHIN_S, f"{events} events are written", every=0.5)
             progress(f"{writer.written} events written; waiting for the last to be delivered")
             consumer = PostgresqlRoute(*target.endpoint("postgresql"), str(target.secret_file("chaos-password")))
-            reads = read_both_sides(store, consumer, DELIVERED_WITHIN_S)
+            reads = read_written_and_delivered(store, consumer, DELIVERED_WITHIN_S)
         finally:
             writer.stopping.set()
             writer.join()
             rollback(target)
     # The checkers judge a `Round`, so we make one that has only the reads.
     recorded = Round("soak", 1, Path(), {"component": "eventrelay"}, event_reads=reads)
-    return Soaked(recorded, writer.written)
+    return SoakResult(recorded, writer.written)
 
 
 def kill_in_turn(

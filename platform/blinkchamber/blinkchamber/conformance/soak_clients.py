@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from blinkchamber.clients.videoapp import CHUNKS
+from blinkchamber.clients.videoapp import CHUNKS_PER_FILM
 from blinkchamber.conformance.soak import kill_in_turn
 from chaosblink import components
 from chaosblink.clients import workload
@@ -45,7 +45,7 @@ class SoakLoad:
     kills: tuple[str, ...]
 
 
-KINDS = {
+LOAD_BY_SUBJECT = {
     "mails": SoakLoad(
         PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE),
         operations=1,
@@ -53,14 +53,14 @@ KINDS = {
     ),
     "films": SoakLoad(
         PathSpec("videoapp/upload", 50, LOGIN_DEADLINE),
-        operations=CHUNKS,
+        operations=CHUNKS_PER_FILM,
         kills=("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),
     ),
 }
 
 
 @dataclass(frozen=True, slots=True)
-class Sent:
+class ClientSoakResult:
     """The clients' operations, and what each server has of them."""
 
     operations: list[Operation]
@@ -69,9 +69,9 @@ class Sent:
 
 def soak_clients(
     target: Target, kind: str, number: int, seed: int, folder: Path, progress: Callable[[str], None]
-) -> Sent:
+) -> ClientSoakResult:
     """Send `number` mails or films during all kills, in an order drawn from `seed`; the history is in `folder`."""
-    chosen = KINDS[kind]
+    chosen = LOAD_BY_SUBJECT[kind]
     path = chosen.path.path
     served = store_of(path)  # the component that stores the mails or films
     if not components.of(target, served).instances():
@@ -94,4 +94,4 @@ def soak_clients(
         clients.stop()
         progress("reading all of them back")
         reads = read_all(replace(spec, final_read_deadline_s=ARRIVED_WITHIN_S))
-    return Sent(read_operations(folder / HISTORY), reads)
+    return ClientSoakResult(read_operations(folder / HISTORY), reads)

@@ -9,16 +9,16 @@ import threading
 import warnings
 from pathlib import Path
 
-from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.certificates import CertificateAuthority
 
 WITHIN_S = 5.0
 
 
-OLD = "ALL:@SECLEVEL=0"
+LEGACY_CIPHERS = "ALL:@SECLEVEL=0"
 """Makes OpenSSL offer TLS 1.0 and 1.1, which its default security level disables."""
 
 
-def version(address: str, port: int, offered: ssl.TLSVersion, name: str = "") -> str:
+def negotiated_version(address: str, port: int, offered: ssl.TLSVersion, name: str = "") -> str:
     """Offer only one TLS version and return the negotiated one; empty if the server refuses the handshake.
 
     OSError if the server does not answer. The certificate is not checked, because nothing secret is sent.
@@ -37,7 +37,7 @@ def version(address: str, port: int, offered: ssl.TLSVersion, name: str = "") ->
 def can_speak(offered: ssl.TLSVersion) -> bool:
     """Return whether this machine's OpenSSL supports the version, tried with a server on loopback."""
     with tempfile.TemporaryDirectory() as folder:
-        Authority("tls probe").issue(Path(folder), ["127.0.0.1"], ["localhost"])
+        CertificateAuthority("tls probe").issue(Path(folder), ["127.0.0.1"], ["localhost"])
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(Path(folder, "tls.pem"))
         _speak_only(context, offered)
@@ -45,13 +45,13 @@ def can_speak(offered: ssl.TLSVersion) -> bool:
             listener.settimeout(WITHIN_S)
             server = threading.Thread(target=_serve_one, args=(listener, context), daemon=True)
             server.start()
-            agreed = version("127.0.0.1", listener.getsockname()[1], offered)
+            agreed = negotiated_version("127.0.0.1", listener.getsockname()[1], offered)
             server.join(WITHIN_S)
     return agreed == offered.name.replace("_", ".")
 
 
 def _speak_only(context: ssl.SSLContext, offered: ssl.TLSVersion) -> None:
-    context.set_ciphers(OLD)
+    context.set_ciphers(LEGACY_CIPHERS)
     with warnings.catch_warnings():
         # deprecated versions are what is tested
         warnings.simplefilter("ignore", DeprecationWarning)

@@ -12,15 +12,15 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.exposure import DOES_NOT_APPLY, named_in
+from blinkchamber.conformance.exposure import DOES_NOT_APPLY, secrets_named_in
 from blinkchamber.conformance.timing import NOT_TIMED
 from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 
-ONLY_AGAIN = "only when it was tried again; the first time: "
+PASSED_ON_RERUN_PREFIX = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
-LONGEST_CASE = 50
+MAX_PARAMETER_CHARACTERS = 50
 """The number of characters of a test's parameters that appear in its sentence."""
 
 
@@ -33,7 +33,7 @@ class AboutTest(Wording):
     """The test was skipped, because this value of the chart has turned a protection off."""
 
 
-class VerdictList:
+class VerdictCollector:
     """Collects the reports of all workers; pass it to `pytest.main` as a plugin."""
 
     def __init__(self) -> None:
@@ -62,7 +62,7 @@ class VerdictList:
         return [_verdict(test, self._reports.get(test, []), secrets, command) for test in tests]
 
 
-def by_pytest(test: str) -> str:
+def pytest_command_for(test: str) -> str:
     """Return the command that repeats a single test on a platform that this machine can reach."""
     return shlex.join(["pytest", test])
 
@@ -119,7 +119,7 @@ def _judge(reports: list[pytest.TestReport]) -> tuple[Judgement, str]:
     if not any(report.when == "call" and report.passed for report in reports):
         return "unknown", "the test did not report: its process died or the run was cut short"
     first_failure = next((report for report in reports if report.outcome == "rerun"), None)
-    return "pass", (f"{ONLY_AGAIN}{_reason(first_failure)}" if first_failure else "")
+    return "pass", (f"{PASSED_ON_RERUN_PREFIX}{_reason(first_failure)}" if first_failure else "")
 
 
 def _reason(report: pytest.TestReport) -> str:
@@ -133,7 +133,7 @@ def _reason(report: pytest.TestReport) -> str:
 
 
 def _redacted(text: str, secrets: dict[bytes, str]) -> str:
-    names = named_in(text.encode(), secrets)
+    names = secrets_named_in(text.encode(), secrets)
     return f"the message holds a secret ({', '.join(names)}) and is omitted" if names else text
 
 
@@ -141,4 +141,4 @@ def _name_in_words(name: str) -> str:
     """Return the sentence of a test that reported none: `test_it_votes[vault-0]` gives `It votes (vault-0)`."""
     function, _, case = name.removesuffix("]").partition("[")
     words = function.split("::")[-1].removeprefix("test_").replace("_", " ").capitalize()
-    return f"{words} ({case[:LONGEST_CASE]})" if case else words
+    return f"{words} ({case[:MAX_PARAMETER_CHARACTERS]})" if case else words

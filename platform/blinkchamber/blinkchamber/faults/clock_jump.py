@@ -78,7 +78,7 @@ class ClockJump:
         return round(ahead, 1) if abs(ahead - self._seconds) <= TOLERANCE_S else None
 
     def _shifted_pids(self, instance: Instance) -> list[int]:
-        return [pid for pid in self._target.processes(instance) if vdso.shifted(pid)]
+        return [pid for pid in self._target.processes(instance) if vdso.is_shifted(pid)]
 
     def _restore_all(self, instance: Instance) -> bool:
         """Restore every clock, and return whether no child has inherited a wrong one meanwhile."""
@@ -93,7 +93,7 @@ def _patch(pid: int, change: Callable[[int], None]) -> None:
     def changed() -> bool:
         """Change the vDSO if every thread has stopped at a safe place, and return whether nothing is left to do."""
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if vdso.patchable(pid):
+            if vdso.is_patchable(pid):
                 change(pid)
                 return True
         return processes.started(pid) is None  # it has ended

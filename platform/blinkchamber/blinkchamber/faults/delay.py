@@ -38,7 +38,7 @@ class Delay:
     @staticmethod
     def lacks() -> str:
         """Return what this machine lacks for the fault."""
-        error = network.trial(f"ip tuntap add {DEVICE} mode tun")
+        error = network.error_in_scratch_namespace(f"ip tuntap add {DEVICE} mode tun")
         return f"TUN devices ({error})" if error else ""
 
     def inject(self, victims: list[Victim]) -> Effect:

@@ -26,7 +26,7 @@ NAMESPACE, SERVICE, WEBHOOK = "blinkchamber", "vault-agent-injector-svc", "vault
 """The injector's namespace, and the names of its Service and its webhook."""
 
 
-class InjectorDown(scale.Rescaling):
+class InjectorDown(scale.RescalingFault):
     """Scale the injector to zero, then delete the victims' pods. t0 is when the first of them began to terminate.
 
     The proof records what happened to their replacements: refused, because the webhook's failure policy is `Fail`, or
@@ -40,12 +40,12 @@ class InjectorDown(scale.Rescaling):
         kinds_and_namespaces = [workload[:2] for workload in workloads_of(victims)]
         if kinds_and_namespaces != [("Deployment", "identity")]:
             raise FaultError("injector-down: only identity's pods use the injector")
-        return scale.record(self._target.api, NAMESPACE, chart_names.INJECTOR, victims)
+        return scale.attach_deployment_state(self._target.api, NAMESPACE, chart_names.INJECTOR_DEPLOYMENT, victims)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Remove the injector, delete the pods, and return once a replacement was refused or created."""
         api = self._target.api
-        recorded = scale.recorded_of(victims)  # the injector's Deployment before the fault
+        recorded = scale.deployment_before(victims)  # the injector's Deployment before the fault
         before = self._pod_uids(victims)
         self._scale_to_zero(recorded)
         begun = time.monotonic_ns()
@@ -56,7 +56,7 @@ class InjectorDown(scale.Rescaling):
         replacements = until(
             lambda: self._replacements(victims, before), REPLACEMENT_S, "another pod is refused or made", every=0.2
         )
-        if endpoints(api):
+        if ready_endpoint_count(api):
             raise FaultError("injector-down: the injector was back before a pod needed it")
         proof = {
             **departures.proof(),
@@ -68,22 +68,22 @@ class InjectorDown(scale.Rescaling):
         }
         return Effect("injector-down", victims, departures.t0, proof)
 
-    def _scale_to_zero(self, recorded: scale.Recorded) -> None:
+    def _scale_to_zero(self, recorded: scale.DeploymentBefore) -> None:
         """Scale the injector to zero, and wait until it has no pod and no endpoint."""
         api = self._target.api
-        scale.scale(api, recorded.namespace, recorded.name, 0)
+        scale.set_replicas(api, recorded.namespace, recorded.name, 0)
 
         def away() -> bool:
             deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
-            return not scale.pods_of(api, deployment) and endpoints(api) == 0
+            return not scale.pods_of(api, deployment) and ready_endpoint_count(api) == 0
 
-        until(away, scale.SCALED_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
+        until(away, scale.SCALED_WITHIN_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
 
     def _pod_uids(self, victims: list[Victim]) -> set[str]:
         """Return the UIDs of identity's pods before the fault; FaultError if pods are already being refused."""
         deployment = self._deployment(victims)
-        if refusal(deployment):
-            raise FaultError(f"injector-down: pods are refused already: {refusal(deployment)}")
+        if webhook_refusal(deployment):
+            raise FaultError(f"injector-down: pods are refused already: {webhook_refusal(deployment)}")
         return {pod["metadata"]["uid"] for pod in scale.pods_of(self._target.api, deployment)}
 
     def _replacements(self, victims: list[Victim], before: set[str]) -> dict[str, Any]:
@@ -91,7 +91,7 @@ class InjectorDown(scale.Rescaling):
         deployment = self._deployment(victims)
         now = scale.pods_of(self._target.api, deployment)
         made = [pod["metadata"]["name"] for pod in now if pod["metadata"]["uid"] not in before]
-        refused = refusal(deployment)
+        refused = webhook_refusal(deployment)
         return {"refused": refused, "made": made} if refused or made else {}
 
     def _deployment(self, victims: list[Victim]) -> Json:
@@ -99,7 +99,7 @@ class InjectorDown(scale.Rescaling):
         return changes.get_workload(self._target.api, "Deployment", namespace, name)
 
 
-def endpoints(api: Api) -> int:
+def ready_endpoint_count(api: Api) -> int:
     """Return the number of endpoints of the webhook's Service."""
     what = f"list endpointslices of {SERVICE}"
     path = f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
@@ -108,7 +108,7 @@ def endpoints(api: Api) -> int:
     return len([endpoint for endpoint in listed if (endpoint.get("conditions") or {}).get("ready", True)])
 
 
-def refusal(deployment: Json) -> str:
+def webhook_refusal(deployment: Json) -> str:
     """Return why its pods cannot be created if the injector's webhook is the cause; else an empty string."""
     for condition in deployment.get("status", {}).get("conditions") or []:
         message = " ".join(str(condition.get("message", "")).split())

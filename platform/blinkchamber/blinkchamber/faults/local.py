@@ -43,9 +43,11 @@ class LocalDriver(faults.Driver):
 
     def staged(self, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
         """Break the leader `old`, and react when the servers' logs show a chosen stage of the failover."""
-        from blinkchamber.faults.staged import by_logs  # slow to import, and undoing a fault does not need it
+        from blinkchamber.faults.staged import (
+            inject_at_logged_stage,  # slow to import, and undoing a fault does not need it
+        )
 
-        return by_logs(self.target, staging, old, ttl)
+        return inject_at_logged_stage(self.target, staging, old, ttl)
 
 
 def _replacement(name: str) -> Callable[..., Fault] | None:
@@ -74,6 +76,6 @@ def _lacks(name: str) -> str:
 
     fault_class: Any = _replacement(name) or faults.class_of(name)
     if issubclass(fault_class, DiskFault):
-        error = network.trial("strace -qq --trace=none true")
+        error = network.error_in_scratch_namespace("strace -qq --trace=none true")
         return f"strace, which `make packages` installs, and the right to trace ({error})" if error else ""
     return str(fault_class.lacks()) if hasattr(fault_class, "lacks") else ""

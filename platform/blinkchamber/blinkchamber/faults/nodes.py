@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from blinkchamber.chart.chart_names import WHOLE_NODE
+from blinkchamber.chart.chart_names import NODE_FAULT_PREFIX
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
@@ -31,7 +31,7 @@ class NodeFault(AgentFault):
     def __init__(self, target: ReleaseTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         if unknown := set(arguments) - {"inbound", "outbound"}:
             raise FaultError(f"{name} has no argument {', '.join(sorted(unknown))}")
-        super().__init__(target, name.removeprefix(WHOLE_NODE), ttl, arguments)
+        super().__init__(target, name.removeprefix(NODE_FAULT_PREFIX), ttl, arguments)
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return every instance on the selected instance's node; for a node without instances, the node's name.
@@ -58,7 +58,7 @@ class NodeFault(AgentFault):
         effect = super().inject(victims)
         (proof,) = effect.proof["victims"]
         entries = [{**proof, "instance": victim.instance, "node": victim.place["name"]} for victim in victims]
-        return replace(effect, fault=WHOLE_NODE + self._name, proof={**effect.proof, "victims": entries})
+        return replace(effect, fault=NODE_FAULT_PREFIX + self._name, proof={**effect.proof, "victims": entries})
 
     def _peers(self, victims: list[Victim]) -> AddressesByName:  # noqa: ARG002
         """Return no peers, because a node is cut off from everything."""

@@ -33,7 +33,7 @@ class _BridgePort(LocalNetwork):
         return Span(asked, time.monotonic_ns())
 
     def undo(self) -> None:
-        network.heal(self._target.layout, self.instance, network.LOSS)
+        network.heal(self._target.layout, self.instance, network.LOSS_COMMENT_SUFFIX)
 
     def left(self) -> list[str]:
         """Return a line if the rule is still there."""
@@ -41,7 +41,7 @@ class _BridgePort(LocalNetwork):
 
     def dropped(self) -> int | None:
         """Return the number of dropped packets; None if there is no rule."""
-        return network.dropped(self._target.layout, self.instance, network.LOSS)
+        return network.dropped_packets(self._target.layout, self.instance, network.LOSS_COMMENT_SUFFIX)
 
 
 class _OnTheBridge(LocalVerbs):
@@ -58,5 +58,7 @@ class PacketLoss(links.PacketLoss):
     @staticmethod
     def lacks() -> str:
         """Return what this machine lacks for the fault."""
-        error = network.trial("nft 'add table t; add chain t c; add rule t c numgen random mod 2 < 1 drop'")
+        error = network.error_in_scratch_namespace(
+            "nft 'add table t; add chain t c; add rule t c numgen random mod 2 < 1 drop'"
+        )
         return f"random numbers in nftables ({error})" if error else ""

@@ -14,7 +14,7 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink.components.server import Http
 from chaosblink.components.tls import trust
 from chaosblink.faults.effect import Effect, Fault, Victim
@@ -45,7 +45,7 @@ class ReplaceCa:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Request a new CA and return once only that one is trusted and every server presents its certificate."""
-        return replaced(self._target, lambda: self._signal.inject(victims))
+        return await_new_ca(self._target, lambda: self._signal.inject(victims))
 
     def revert(self, effect: Effect) -> None:
         self._signal.revert(effect)
@@ -54,15 +54,17 @@ class ReplaceCa:
         return self._signal.residue(victims)
 
 
-def replaced(target: Target, send_signal: Callable[[], Effect]) -> Effect:
+def await_new_ca(target: Target, send_signal: Callable[[], Effect]) -> Effect:
     """Request a new CA and return the effect once it has replaced the old one everywhere."""
-    before = _trusted(target)
+    before = _trusted_cas(target)
     effect = send_signal()
-    servers = speaking_tls(target)
+    servers = tls_servers(target)
 
     def done() -> bool:
-        trusts_old_ca = bool(_trusted(target) & before)
-        return not trusts_old_ca and all(shows(target, instance, host) for instance, host in servers)
+        trusts_old_ca = bool(_trusted_cas(target) & before)
+        return not trusts_old_ca and all(
+            presents_trusted_certificate(target, instance, host) for instance, host in servers
+        )
 
     within = WITHIN_S if target.kind == "local" else IN_CLUSTER_S
     until(done, within, "every server shows a certificate of a new CA", every=0.5)
@@ -70,23 +72,23 @@ def replaced(target: Target, send_signal: Callable[[], Effect]) -> Effect:
     return dataclasses.replace(effect, fault="replace-ca", proof={**effect.proof, "shown_by": shown})
 
 
-def _trusted(target: Target) -> set[str]:
+def _trusted_cas(target: Target) -> set[str]:
     """Return the certificates in the platform's CA file."""
     return set(target.ca_file.read_text().split("-----END CERTIFICATE-----")) - {"", "\n"}
 
 
-def speaking_tls(target: Target) -> list[tuple[Instance, str]]:
+def tls_servers(target: Target) -> list[tuple[Instance, str]]:
     """Return every server that uses TLS from the first byte, with the name in its certificate."""
     # A component's `question` is the request that checks an instance. It has a `host` only if it is sent over TLS.
     hosts = {
         name: server_class.question.host
-        for name, server_class in ALL.items()
+        for name, server_class in COMPONENT_CLASSES.items()
         if isinstance(server_class.question, Http)
     }
     return [(instance, host) for name, host in hosts.items() if host for instance in target.instances(name)]
 
 
-def shows(target: Target, instance: Instance, host: str) -> bool:
+def presents_trusted_certificate(target: Target, instance: Instance, host: str) -> bool:
     """Return whether a server's certificate is valid against the platform's current CA file."""
     try:
         with (

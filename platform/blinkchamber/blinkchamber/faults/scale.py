@@ -19,16 +19,16 @@ from chaosblink.platforms.kubernetes.api import APPS, Api, Json
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, workload_status
 from chaosblink.waiting import until
 
-SCALED_S = 90.0
+SCALED_WITHIN_S = 90.0
 """A pod has 30 s to terminate; a new one is scheduled, reads its secrets and passes its probe."""
-PLACE = "scaled"
-"""The key of `Recorded` in a victim's `place`, the dictionary that the journal keeps for the undo."""
-COMPLETED = ("Succeeded", "Failed")
+DEPLOYMENT_KEY = "scaled"
+"""The key of `DeploymentBefore` in a victim's `place`, the dictionary that the journal keeps for the undo."""
+COMPLETED_PHASES = ("Succeeded", "Failed")
 """The phases of a pod that has completed."""
 
 
 @dataclass(frozen=True, slots=True)
-class Recorded:
+class DeploymentBefore:
     """A Deployment before the fault: the desired number of pods, and their UIDs by name."""
 
     namespace: str
@@ -37,23 +37,23 @@ class Recorded:
     pods: dict[str, str]
 
 
-class Rescaling(PodFault):
+class RescalingFault(PodFault):
     """Base of faults that change a Deployment's number of pods, which is recorded in the victims' `place`."""
 
     _target: ReleaseTarget
 
     def revert(self, effect: Effect) -> None:
         """Restore the Deployment's number and return once exactly that many pods exist, all ready."""
-        recorded = recorded_of(effect.victims)
-        scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
+        recorded = deployment_before(effect.victims)
+        set_replicas(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
         what = f"{recorded.name} has its {recorded.replicas} pods again"
-        until(lambda: not left(self._target.api, recorded), SCALED_S, what, every=0.2)
+        until(lambda: not differences_from(self._target.api, recorded), SCALED_WITHIN_S, what, every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        return left(self._target.api, recorded_of(victims))
+        return differences_from(self._target.api, deployment_before(victims))
 
 
-class Scale(Rescaling):
+class Scale(RescalingFault):
     """Scale out by one pod, and back in with `revert`. t0 is when the new number was sent.
 
     Its victims are the existing pods; scaling in may end any of them.
@@ -66,16 +66,19 @@ class Scale(Rescaling):
         if kind != "Deployment" or others:
             chosen = ", ".join(each.name for each in workloads_of(victims))
             raise FaultError(f"scale: one Deployment at a time, not {chosen}")
-        return record(self._target.api, namespace, name, victims)
+        return attach_deployment_state(self._target.api, namespace, name, victims)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Scale out and return once the new pod is ready and all old ones still exist."""
-        recorded = recorded_of(victims)
+        recorded = deployment_before(victims)
         asked = time.monotonic_ns()
-        scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
+        set_replicas(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
         answered = time.monotonic_ns()
         ready_pods = until(
-            lambda: self._pods_once_grown(recorded), SCALED_S, f"{recorded.name} has one more ready pod", every=0.2
+            lambda: self._pods_once_grown(recorded),
+            SCALED_WITHIN_S,
+            f"{recorded.name} has one more ready pod",
+            every=0.2,
         )
         (new_uid,) = [
             pod["metadata"]["uid"] for pod in ready_pods if pod["metadata"]["uid"] not in recorded.pods.values()
@@ -90,65 +93,65 @@ class Scale(Rescaling):
         }
         return Effect("scale", victims, asked, proof)
 
-    def _pods_once_grown(self, recorded: Recorded) -> list[Json]:
+    def _pods_once_grown(self, recorded: DeploymentBefore) -> list[Json]:
         """Return the ready pods once they are the old ones plus one; an empty result before."""
         deployment = changes.get_workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
-        ready_pods = serving(pods_of(self._target.api, deployment))
+        ready_pods = ready_pods_among(pods_of(self._target.api, deployment))
         uids = {pod["metadata"]["uid"] for pod in ready_pods}
         has_grown = uids > set(recorded.pods.values()) and len(ready_pods) == recorded.replicas + 1
         return ready_pods if has_grown else []
 
 
-def record(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[Victim]:
+def attach_deployment_state(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[Victim]:
     """Return the victims with the Deployment's current state in their `place`, so that the journal has it.
 
     FaultError if it is incomplete: something else is changing it, and reverting would restore a wrong number.
     """
     deployment = changes.get_workload(api, "Deployment", namespace, name)
     readiness = workload_status(deployment)
-    pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in serving(pods_of(api, deployment))}
+    pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in ready_pods_among(pods_of(api, deployment))}
     if not readiness.whole or len(pods) != readiness.wanted:
         raise FaultError(f"{name} has {len(pods)} of {readiness.wanted} pods ready: another change is in progress")
-    recorded = asdict(Recorded(namespace, name, readiness.wanted, pods))
-    return [replace(victim, place={**victim.place, PLACE: recorded}) for victim in victims]
+    recorded = asdict(DeploymentBefore(namespace, name, readiness.wanted, pods))
+    return [replace(victim, place={**victim.place, DEPLOYMENT_KEY: recorded}) for victim in victims]
 
 
-def recorded_of(victims: list[Victim]) -> Recorded:
-    """Return what `record` stored."""
-    return Recorded(**victims[0].place[PLACE])
+def deployment_before(victims: list[Victim]) -> DeploymentBefore:
+    """Return what `attach_deployment_state` stored."""
+    return DeploymentBefore(**victims[0].place[DEPLOYMENT_KEY])
 
 
 def pods_of(api: Api, deployment: Json) -> list[Json]:
     """Return the Deployment's pods, including terminating ones but not completed ones."""
     labels = deployment["spec"]["selector"]["matchLabels"].items()
     pods = api.pods(deployment["metadata"]["namespace"], ",".join(f"{key}={value}" for key, value in labels))
-    return [pod for pod in pods if pod["status"].get("phase") not in COMPLETED]
+    return [pod for pod in pods if pod["status"].get("phase") not in COMPLETED_PHASES]
 
 
-def serving(pods: list[Json]) -> list[Json]:
+def ready_pods_among(pods: list[Json]) -> list[Json]:
     """Return the pods that are ready and not terminating."""
-    return [pod for pod in pods if is_pod_ready(pod) and not ending(pod)]
+    return [pod for pod in pods if is_pod_ready(pod) and not is_terminating(pod)]
 
 
-def ending(pod: Json) -> bool:
+def is_terminating(pod: Json) -> bool:
     """Return whether the pod is terminating."""
     return "deletionTimestamp" in pod["metadata"]
 
 
-def left(api: Api, recorded: Recorded) -> list[str]:
+def differences_from(api: Api, recorded: DeploymentBefore) -> list[str]:
     """Return the differences from the record: desired number, ready pods, and pods that are still terminating."""
     deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
     wanted = deployment["spec"].get("replicas", 1)
     pods = pods_of(api, deployment)
-    lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if ending(pod)]
+    lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if is_terminating(pod)]
     if wanted != recorded.replicas:
         lines.append(f"{recorded.name} is set to {wanted} pods instead of {recorded.replicas}")
-    if (ready_pods := len(serving(pods))) != recorded.replicas:
+    if (ready_pods := len(ready_pods_among(pods))) != recorded.replicas:
         lines.append(f"{recorded.name} has {ready_pods} pods ready, not {recorded.replicas}")
     return lines
 
 
-def scale(api: Api, namespace: str, name: str, replicas: int) -> None:
+def set_replicas(api: Api, namespace: str, name: str, replicas: int) -> None:
     """Set a Deployment's number of pods.
 
     Uses the subresource like `kubectl scale`: an upgrade resets such a number (cluster/values.py), but fails with a

@@ -40,15 +40,15 @@ from chaosblink.waiting import Timeout, until
 
 POLL_S = 0.002
 """Seconds between two reads of the logs."""
-LONGEST_LINE = 100
+MAX_EVIDENCE_CHARACTERS = 100
 """Characters of a line that are kept as evidence; the round's folder has the whole log."""
-CLOCK = re.compile(r"\d\d:\d\d:(\d\d\.\d{3})")
+TIME_OF_DAY = re.compile(r"\d\d:\d\d:(\d\d\.\d{3})")
 """A time of day with milliseconds. Only its seconds are used, so the server's time zone does not matter."""
-OLDEST_S = 10.0
+MAX_LINE_AGE_S = 10.0
 """A line that seems older than this has a time from another clock."""
 
 
-class Failover:
+class FailoverLogs:
     """The logs from now on of a leader and of the servers that would replace it; use it as a context manager."""
 
     def __init__(self, target: LocalTarget, old: Instance) -> None:
@@ -63,7 +63,7 @@ class Failover:
         self._unfinished: dict[str, bytes] = {}  # each server's last line, if it has no end yet
         self.seen: dict[str, StageSighting] = {}
 
-    def __enter__(self) -> Failover:
+    def __enter__(self) -> FailoverLogs:
         watched = [*electors_of(self._target, self._old), *peers_of(self._target, self._old), self._old]
         with contextlib.ExitStack() as opened:
             self._logs = [(each, opened.enter_context(self._target.log_file(each).open("rb"))) for each in watched]
@@ -107,7 +107,9 @@ class Failover:
             if next_pattern.search(line):
                 self._matched[key] += 1
                 if self._matched[key] == len(patterns):
-                    self.seen[stage] = StageSighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
+                    self.seen[stage] = StageSighting(
+                        stage, instance, line.strip()[:MAX_EVIDENCE_CHARACTERS], logged_at(line)
+                    )
 
     def _may_log(self, stage: str, instance: Instance) -> bool:
         """Return whether a line of this server can mean this stage now: servers log similar lines when they start."""
@@ -122,19 +124,19 @@ class Failover:
 def logged_at(line: str) -> int:
     """Return when a line that was just read was logged (`time.monotonic_ns()`); now, if it has no precise time."""
     now = time.monotonic_ns()
-    clock = CLOCK.search(line)
+    clock = TIME_OF_DAY.search(line)
     if not clock:
         return now
     logged_second = float(clock[1])
     age_s = (time.time() - logged_second) % 60
-    return now - int(age_s * 1e9) if age_s < OLDEST_S else now
+    return now - int(age_s * 1e9) if age_s < MAX_LINE_AGE_S else now
 
 
-def by_logs(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
+def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
-    with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
+    with _journal_second_fault(target, staging, old, ttl) as planned, FailoverLogs(target, old) as failover:
         first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
-        end_first = _ending(target, first, old) if staging.then == REVERT else None
+        end_first = _prepare_end_of_fault(target, first, old) if staging.then == REVERT else None
         with _realtime_priority():
             if staging.stage == STAGE_ELAPSED:  # no stage in the logs, but a time after the first fault
                 sighting = StageSighting(STAGE_ELAPSED, old, "the fault", first.t0)
@@ -155,13 +157,15 @@ def by_logs(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float)
     return first
 
 
-def _ending(target: LocalTarget, effect: Effect, victim: Instance) -> Callable[[], None]:
+def _prepare_end_of_fault(target: LocalTarget, effect: Effect, victim: Instance) -> Callable[[], None]:
     """Prepare the end of a pause or a partition, and return the function that finishes it."""
     return target.rejoining(victim) if effect.fault == "isolate" else Pause(target).ending(effect)
 
 
 @contextlib.contextmanager
-def _planned(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
+def _journal_second_fault(
+    target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float
+) -> Iterator[dict[str, journal.Entry]]:
     """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
     possible = [] if staging.then == REVERT else peers_of(target, old)
     # The only peer will be the new leader, so the only followers that remain are the electors.

@@ -25,15 +25,15 @@ from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import APPLY_PATCH, CORE, Api, Json, NotFound
 from chaosblink.waiting import until
 
-NAMESPACE, PLACE = "identity", "account"
+NAMESPACE, OLD_ACCOUNT_KEY = "identity", "account"
 """Identity's namespace, and the key of the old account in a victim's `place`, which the journal keeps."""
-REFUSED_S = 30.0
+REFUSED_WITHIN_S = 30.0
 """The API server may keep accepting a token for 10 s after it has accepted it once."""
-RESTARTED_S = 100.0
+RESTARTED_WITHIN_S = 100.0
 """Two or three pods restart one after another, each with at most 30 s to terminate and become ready."""
 
 
-class TokenRevoke(scale.Rescaling):
+class TokenRevoke(scale.RescalingFault):
     """Recreate the account, whose tokens are bound to its old UID. t0 is when the old account was deleted.
 
     As proof, a token is requested for each victim, as the kubelet does. Vault must accept it before the fault and
@@ -45,40 +45,40 @@ class TokenRevoke(scale.Rescaling):
         """Return all identity pods with the state of their account and Deployment; FaultError for other victims."""
         victims = super().victims(selector, seed)
         api = self._target.api
-        if workloads_of(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY)]:
+        if workloads_of(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY_DEPLOYMENT)]:
             raise FaultError("token-revoke: only identity logs in to Vault with the token of its pods")
-        with_deployment = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
-        if len(victims) != scale.recorded_of(with_deployment).replicas:
+        with_deployment = scale.attach_deployment_state(api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, victims)
+        if len(victims) != scale.deployment_before(with_deployment).replicas:
             raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
-        service_account = account(api, NAMESPACE, chart_names.IDENTITY)
+        service_account = read_account(api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT)
         if service_account is None:
-            raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY}")
+            raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY_DEPLOYMENT}")
         old_account = {"uid": service_account["metadata"]["uid"], "body": manifest_of(service_account)}
-        return [replace(victim, place={**victim.place, PLACE: old_account}) for victim in with_deployment]
+        return [replace(victim, place={**victim.place, OLD_ACCOUNT_KEY: old_account}) for victim in with_deployment]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
         api = self._target.api
-        before = victims[0].place[PLACE]
+        before = victims[0].place[OLD_ACCOUNT_KEY]
         tokens = {victim.instance: self._token(victim) for victim in victims}
-        if refused_already := [name for name, token in tokens.items() if not admits(self._target, token)]:
+        if refused_already := [name for name, token in tokens.items() if not vault_accepts(self._target, token)]:
             raise FaultError(
                 f"token-revoke: Vault already refuses {', '.join(refused_already)}: there is nothing to revoke"
             )
         apply_account(api, NAMESPACE, before["body"], rehearse=True)  # delete it only if we can restore it
         asked = time.monotonic_ns()
-        delete_account(api, NAMESPACE, chart_names.IDENTITY, before["uid"])
+        delete_account(api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, before["uid"])
         answered = time.monotonic_ns()
         apply_account(api, NAMESPACE, before["body"])
         still_accepted = dict(tokens)
 
         def refused() -> bool:
             for name in list(still_accepted):
-                if not admits(self._target, still_accepted[name]):
+                if not vault_accepts(self._target, still_accepted[name]):
                     del still_accepted[name]
             return not still_accepted
 
-        until(refused, REFUSED_S, "Vault refuses every revoked token", every=0.5)
+        until(refused, REFUSED_WITHIN_S, "Vault refuses every revoked token", every=0.5)
         if gone := [victim.instance for victim in victims if pod_state_of(self._target, victim) != "there"]:
             raise FaultError(f"token-revoke: {', '.join(gone)} was replaced meanwhile, and has a valid token")
         proof = {
@@ -95,37 +95,41 @@ class TokenRevoke(scale.Rescaling):
         """Recreate the account if it is missing, and replace every pod that holds a revoked token."""
         api = self._target.api
         victims = effect.victims
-        before = victims[0].place[PLACE]
+        before = victims[0].place[OLD_ACCOUNT_KEY]
         if not self._account_uid():
             apply_account(api, NAMESPACE, before["body"])
         if self._pods_with_revoked_token(victims):
             changes.restart_workload(api, *workloads_of(victims)[0])
-        until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
+        until(lambda: not self.residue(victims), RESTARTED_WITHIN_S, "every pod has a valid token", every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        gone = [] if self._account_uid() else [f"the service account {NAMESPACE}/{chart_names.IDENTITY} is gone"]
+        gone = (
+            []
+            if self._account_uid()
+            else [f"the service account {NAMESPACE}/{chart_names.IDENTITY_DEPLOYMENT} is gone"]
+        )
         stale = [f"{name} holds a revoked token" for name in self._pods_with_revoked_token(victims)]
         return gone + stale + super().residue(victims)
 
     def _pods_with_revoked_token(self, victims: list[Victim]) -> list[str]:
         """Return the names of pods whose token is bound to an account that is gone."""
-        if self._account_uid() == victims[0].place[PLACE]["uid"]:
+        if self._account_uid() == victims[0].place[OLD_ACCOUNT_KEY]["uid"]:
             return []
-        recorded = scale.recorded_of(victims)
+        recorded = scale.deployment_before(victims)
         pods = {name: changes.get_pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
         return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
         """Return the UID of identity's service account as it is now; empty if there is none."""
-        service_account = account(self._target.api, NAMESPACE, chart_names.IDENTITY)
+        service_account = read_account(self._target.api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT)
         return str(service_account["metadata"]["uid"]) if service_account else ""
 
     def _token(self, victim: Victim) -> str:
         pod = (victim.place["name"], victim.place["uid"])
-        return self._target.account_token(NAMESPACE, chart_names.IDENTITY, pod)
+        return self._target.account_token(NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, pod)
 
 
-def admits(target: ReleaseTarget, token: str) -> bool:
+def vault_accepts(target: ReleaseTarget, token: str) -> bool:
     """Return whether Vault accepts a token of identity's account; PlatformError if there is no clear answer."""
     client = components.of(target, "vault").client()
     try:
@@ -137,7 +141,7 @@ def admits(target: ReleaseTarget, token: str) -> bool:
     return True
 
 
-def account(api: Api, namespace: str, name: str) -> Json | None:
+def read_account(api: Api, namespace: str, name: str) -> Json | None:
     """Return a service account; None if there is none with this name."""
     try:
         return api.ask(f"get service account {namespace}/{name}", _account_path(namespace, name))

@@ -14,7 +14,7 @@ import struct
 from functools import cache
 from pathlib import Path
 
-CODE = {
+REPLACEMENT_CODE = {
     "clock_gettime": (
         "b8e4000000 0f05"  # mov eax, 228; syscall
         "85c0 7510"  # test eax, eax; jnz end
@@ -35,7 +35,7 @@ CODE = {
     ),
 }
 """The replacement of each function: it asks the kernel and adds the seconds."""
-SLOT = 32
+SLOT_BYTES = 32
 """Bytes for each replacement, in the padding at the vDSO's end."""
 JUMP = struct.Struct("<Bi")
 """`jmp` (0xE9) and its distance, which replace the first bytes of a function."""
@@ -46,44 +46,44 @@ def lacks() -> str:
     if os.uname().machine != "x86_64":
         return "an x86-64 processor"
     try:
-        image, _ = _original()
-        _write(os.getpid(), {len(image) - 1: image[-1:]})  # a trial: write our own last byte back
+        image, _ = _original_vdso()
+        _write_vdso(os.getpid(), {len(image) - 1: image[-1:]})  # a trial: write our own last byte back
     except (OSError, AttributeError) as error:
         return f"a vDSO that a debugger may write to ({error})"
-    slots = image[-SLOT * len(CODE) :]
+    slots = image[-SLOT_BYTES * len(REPLACEMENT_CODE) :]
     return "free space in the kernel's vDSO" if any(slots) else ""
 
 
 def shift(pid: int, seconds: int) -> None:
-    """Shift the clock of a process that is `patchable`, and of the children that it forks from now on."""
-    image, entries = _original()
-    for number, (name, code) in enumerate(CODE.items(), 1):
-        slot = len(image) - SLOT * number
+    """Shift the clock of a patchable process, and of the children that it forks from now on."""
+    image, entries = _original_vdso()
+    for number, (name, code) in enumerate(REPLACEMENT_CODE.items(), 1):
+        slot = len(image) - SLOT_BYTES * number
         entry = entries[name]
         replacement = bytes.fromhex(code.format(seconds=struct.pack("<i", seconds).hex()))
         jump = JUMP.pack(0xE9, slot - entry - JUMP.size)  # the distance counts from the jump's end
-        _write(pid, {slot: replacement, entry: jump})
+        _write_vdso(pid, {slot: replacement, entry: jump})
 
 
 def restore(pid: int) -> None:
-    """Remove the jumps from a process that is `patchable`. The replacements stay, since a thread may be inside one."""
-    image, entries = _original()
-    _write(pid, {entry: image[entry : entry + JUMP.size] for entry in entries.values()})
+    """Remove the jumps from a patchable process. The replacements stay, since a thread may be inside one."""
+    image, entries = _original_vdso()
+    _write_vdso(pid, {entry: image[entry : entry + JUMP.size] for entry in entries.values()})
 
 
-def shifted(pid: int) -> bool:
+def is_shifted(pid: int) -> bool:
     """Return whether a process has one of the jumps; false if it is gone."""
-    image, entries = _original()
+    image, entries = _original_vdso()
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        found = _read(pid)
+        found = _read_vdso(pid)
         return any(found[at : at + JUMP.size] != image[at : at + JUMP.size] for at in entries.values())
     return False
 
 
-def patchable(pid: int) -> bool:
+def is_patchable(pid: int) -> bool:
     """Return whether every thread has stopped, and none is inside the bytes that a jump replaces."""
-    _, offsets = _original()
-    entries = [_mapping(pid).start + offset for offset in offsets.values()]
+    _, offsets = _original_vdso()
+    entries = [_vdso_addresses(pid).start + offset for offset in offsets.values()]
     for task in Path(f"/proc/{pid}/task").iterdir():
         state = (task / "stat").read_bytes().rpartition(b")")[2].split()[0]  # the field after the program's name
         if state not in b"Tt":  # stopped by a signal, or by a tracer
@@ -95,15 +95,15 @@ def patchable(pid: int) -> bool:
 
 
 @cache
-def _original() -> tuple[bytes, dict[str, int]]:
+def _original_vdso() -> tuple[bytes, dict[str, int]]:
     """Return this process's vDSO and where each function begins; both are the same in every 64-bit process."""
     library = ctypes.CDLL("linux-vdso.so.1")
-    start = _mapping(os.getpid()).start
-    addresses = {name: ctypes.cast(library[f"__vdso_{name}"], ctypes.c_void_p).value or 0 for name in CODE}
-    return _read(os.getpid()), {name: address - start for name, address in addresses.items()}
+    start = _vdso_addresses(os.getpid()).start
+    addresses = {name: ctypes.cast(library[f"__vdso_{name}"], ctypes.c_void_p).value or 0 for name in REPLACEMENT_CODE}
+    return _read_vdso(os.getpid()), {name: address - start for name, address in addresses.items()}
 
 
-def _mapping(pid: int) -> range:
+def _vdso_addresses(pid: int) -> range:
     """Return the addresses of a process's vDSO."""
     for line in Path(f"/proc/{pid}/maps").read_bytes().splitlines():
         fields = line.split()
@@ -113,17 +113,17 @@ def _mapping(pid: int) -> range:
     raise ProcessLookupError(f"process {pid} has no vDSO")
 
 
-def _read(pid: int) -> bytes:
+def _read_vdso(pid: int) -> bytes:
     with Path(f"/proc/{pid}/mem").open("rb", buffering=0) as memory:
-        place = _mapping(pid)
+        place = _vdso_addresses(pid)
         if image := os.pread(memory.fileno(), len(place), place.start):
             return image
     raise ProcessLookupError(f"process {pid} has ended or runs another program")
 
 
-def _write(pid: int, changes: dict[int, bytes]) -> None:
+def _write_vdso(pid: int, changes: dict[int, bytes]) -> None:
     """Write bytes at these offsets of a process's vDSO, in this order."""
     with Path(f"/proc/{pid}/mem").open("r+b", buffering=0) as memory:
-        start = _mapping(pid).start
+        start = _vdso_addresses(pid).start
         for offset, code in changes.items():
             os.pwrite(memory.fileno(), code, start + offset)

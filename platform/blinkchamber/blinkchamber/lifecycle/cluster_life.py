@@ -25,12 +25,11 @@ import filelock
 from blinkchamber import creator
 from blinkchamber.cluster import values
 from blinkchamber.cluster.children import run_to_end
-from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
-from blinkchamber.cluster.target import state_of
+from blinkchamber.cluster.release_suite import ReleaseJob, allow_chaos, cluster_selection_options, require_chaos_allowed
+from blinkchamber.cluster.target import cluster_state_folder
 from blinkchamber.locations import SCRIPTS
-from blinkchamber.node_driver.launch import driver as node_driver
-from blinkchamber.node_driver.launch import undo_left
-from blinkchamber.node_driver.nodes import state_name
+from blinkchamber.node_driver.launch import running_node_driver, undo_leftover_node_faults
+from blinkchamber.node_driver.nodes import node_faults_folder_name
 from chaosblink.platforms import CONTEXT_VARIABLE, TARGET_VARIABLE, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, RetryLater, connect, selected_context
@@ -60,7 +59,7 @@ class Cluster:
     @property
     def state(self) -> Path:
         """The folder with this machine's files about a kind cluster."""
-        return state_of(f"kind-{self.name}")
+        return cluster_state_folder(f"kind-{self.name}")
 
     def up(self, overrides: tuple[str, ...], progress: Progress) -> None:
         """Create a kind cluster with images, release and agents; return when every component is redundant."""
@@ -72,7 +71,7 @@ class Cluster:
         self._refuse_foreign()
         if not self._exists() or creator.current():  # a CI job needs a new cluster, and `_create` insists on that
             overrides = self._create(overrides, progress)
-        _deploy(connect(self.name), command_options(self.name), overrides, progress)
+        _deploy(connect(self.name), cluster_selection_options(self.name), overrides, progress)
         if self.run_command(["status", "--within", str(REDUNDANT_WITHIN_S)]):
             hint = "`chaosblink status --target kind`"
             raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {hint}")
@@ -90,7 +89,7 @@ class Cluster:
                         f"--target kind --name {self.name}`, or choose another name: `export CHAOSBLINK_PLATFORM=NAME`"
                     )
                 creator.record(self.state)
-                variables = images.variables(selected_context(self.name), overrides, progress)
+                variables = images.build_variables(selected_context(self.name), overrides, progress)
                 # Wait only for the nodes. Kubernetes' own pods start while the images are built.
                 run_script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **variables)
         except filelock.Timeout:
@@ -109,7 +108,7 @@ class Cluster:
             )
         self._refuse_foreign("shadowed")
         run_script("delete-kind-cluster.sh", "--name", self.name)
-        for folder in (self.state, state_root() / state_name(self.name)):
+        for folder in (self.state, state_root() / node_faults_folder_name(self.name)):
             shutil.rmtree(folder, ignore_errors=True)
 
     def remove_if_unreachable(self, progress: Progress) -> None:
@@ -130,12 +129,16 @@ class Cluster:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
         rolls_back = arguments[0] == "rollback"
         if rolls_back:
-            for line in undo_left(selected_context(self.name)):  # a node that is still down could not run the Job
+            for line in undo_leftover_node_faults(
+                selected_context(self.name)
+            ):  # a node that is still down could not run the Job
                 click.echo(line)
         api = self._opened()
-        driver = node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
+        driver = running_node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
         with driver as host:
-            return ReleaseJob(api, arguments, command_options(self.name), host=host).run_and_remove(click.echo)
+            return ReleaseJob(api, arguments, cluster_selection_options(self.name), host=host).run_and_remove(
+                click.echo
+            )
 
     def run(
         self, command: list[str], overrides: tuple[str, ...], keep: bool, progress: Progress
@@ -154,7 +157,7 @@ class Cluster:
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
             api = self._opened()
-            driver = node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("")
+            driver = running_node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("")
             with driver as host:
                 return self._run(api, command, progress, host)
         finally:
@@ -165,15 +168,15 @@ class Cluster:
 
     def load(self, workers: str, mix: str, progress: Progress) -> Path:
         """Run the same logins with each of these numbers of Locust pods, and return the file with the figures."""
-        from blinkchamber.load.workers import Load, drive
+        from blinkchamber.load.workers import Load, measure_each_worker_count
 
         counts = workers.split(",")
         if not all(each.isdecimal() and int(each) for each in counts):
             raise PlatformError(f"--workers {workers}: numbers of pods, as in 1,2,4")
         api = self._opened()
-        options = command_options(self.name)
+        options = cluster_selection_options(self.name)
         folder = run_folder.reserve_folder(f"{self.kind}-load")
-        return drive(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
+        return measure_each_worker_count(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
 
     def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
         """Run the command as a Job, with pods for its load if it needs them. `host` is the node driver's address."""
@@ -181,16 +184,16 @@ class Cluster:
 
         suffix = "" if command[0] == "run" else f"-{command[0]}"
         folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{suffix}"
-        options = command_options(self.name)
-        workers = run_workers.needed(command, values.read_deployed(api))
+        options = cluster_selection_options(self.name)
+        workers = run_workers.worker_count(command, values.read_deployed(api))
         job = ReleaseJob(api, command, options, folder=folder, host=host, workers=workers)
-        with run_workers.beside(api, job, workers, options):
+        with run_workers.worker_pods_beside(api, job, workers, options):
             return follow(api, job, folder, progress)
 
     def _opened(self) -> Api:
         """Return the cluster's API; PlatformError unless the platform is there and allows chaos."""
         api = connect(self.name)
-        guard(api)
+        require_chaos_allowed(api)
         return api
 
     def _refuse_foreign(self, *accepted: str) -> None:
@@ -215,20 +218,19 @@ class Cluster:
 def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
     """Install release and agents at the same time, as neither needs the other."""
     from blinkchamber.chart.chart_names import kind_images_file
-    from blinkchamber.cluster.release import Release
-    from blinkchamber.cluster.release import values as release_values
+    from blinkchamber.cluster.release import Release, values_for_release
 
     release = Release(api.cluster, progress)
     if release.helm_status() == "deployed":
         progress("the platform is deployed already")
         if overrides:
             progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
-        allow(api, values.suite_image(values.read_deployed(api)), options, nightly="", progress=progress)
+        allow_chaos(api, values.suite_image(values.read_deployed(api)), options, nightly="", progress=progress)
         return
-    wanted = release_values(api.cluster, overrides, kind_images_file(api.cluster))
+    wanted = values_for_release(api.cluster, overrides, kind_images_file(api.cluster))
     release.prepare(wanted)
     with ThreadPoolExecutor(max_workers=1) as pool:
-        agents = pool.submit(allow, api, values.suite_image(wanted), options, "", progress)
+        agents = pool.submit(allow_chaos, api, values.suite_image(wanted), options, "", progress)
         release.install(wanted)
         agents.result()
 

@@ -12,13 +12,13 @@ import time
 from collections.abc import Callable, Iterator
 
 from blinkchamber.chart import capacity, chart_values
-from blinkchamber.components import ALL
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components import COMPONENT_CLASSES
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host_address
 from blinkchamber.local.preflight import check_system
-from blinkchamber.local.target import LocalTarget, refuse_while_held, state_of
+from blinkchamber.local.target import LocalTarget, platform_state_folder, refuse_while_held
 from chaosblink import components
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
@@ -27,7 +27,7 @@ from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.terminal import is_verbose
 from chaosblink.waiting import Timeout, until
 
-REDUNDANT_WITHIN = 60.0
+REDUNDANT_WITHIN_S = 60.0
 """Seconds for a platform of healthy instances to become redundant (standbys streaming, voters joined)."""
 
 
@@ -36,14 +36,16 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     check_system()
     began = time.monotonic()
     machine = capacity.scaled_to_speed(capacity.this_machine())
-    parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))  # the optional ones that fit
+    parts = capacity.values_for_fitting_parts(
+        "local", machine, runs_real_zitadel(load_values(overrides))
+    )  # the optional ones that fit
     values = load_values((json.dumps(parts), *overrides))  # the user's values win
-    if why := capacity.too_small(machine, values):
+    if why := capacity.why_machine_is_too_small(machine, values):
         raise PlatformError(why)
-    progress(capacity.summary("local", machine, values))
+    progress(capacity.describe_fit("local", machine, values))
     target = local.up(name, values, network, progress)
     try:
-        for component in ALL:
+        for component in COMPONENT_CLASSES:
             _until_redundant(target, component)
     except BaseException as error:
         with undisturbed():
@@ -76,7 +78,7 @@ def running_platform(
     A pod of the suite uses the platform of its cluster. PlatformError if the run's folder could not be written.
     """
     run_folder.check_can_write_runs()
-    is_new = not names.in_pod() and not os.path.lexists(state_of(name))
+    is_new = not names.in_pod() and not os.path.lexists(platform_state_folder(name))
     if is_new:
         bring_up(name, overrides, "auto", progress if is_verbose() else _without_steps(progress))
     elif overrides:
@@ -96,7 +98,7 @@ def _without_steps(progress: Callable[[str], None]) -> Callable[[str], None]:
 def _remove(name: str, progress: Callable[[str], None]) -> None:
     """Remove a platform that was brought up for a run, unless another run has begun to use it."""
     try:
-        refuse_while_held(state_of(name))
+        refuse_while_held(platform_state_folder(name))
     except PlatformError as error:
         progress(f"platform {name} stays up: {error}")
         return
@@ -109,10 +111,10 @@ def _until_redundant(target: Target, component: str) -> None:
     """Wait until a component is redundant; StartFailed with the end of its last instance's log if it is not."""
     servers = components.of(target, component)
     try:
-        until(lambda: servers.whole().ok, REDUNDANT_WITHIN, f"{component} is redundant", every=0.3)
+        until(lambda: servers.whole().ok, REDUNDANT_WITHIN_S, f"{component} is redundant", every=0.3)
     except Timeout:
         why = servers.whole().why
         instance = target.instances(component)[-1]
         tail = "\n".join(target.log(instance).splitlines()[-15:])
-        message = f"{component} did not become redundant within {REDUNDANT_WITHIN:g} s: {why}"
+        message = f"{component} did not become redundant within {REDUNDANT_WITHIN_S:g} s: {why}"
         raise local.StartFailed(message, instance.name, tail) from None

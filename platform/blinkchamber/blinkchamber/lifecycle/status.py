@@ -16,7 +16,7 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
-from blinkchamber.components import ALL
+from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import components
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import Timeout, until
@@ -45,8 +45,8 @@ def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
     instances = target.instances()
     with ThreadPoolExecutor(len(instances)) as pool:
         rows = list(pool.map(lambda instance: _row(target, instance), instances))
-        answers = list(pool.map(lambda component: components.of(target, component).whole(), ALL))
-    gaps = {name: answer.why for name, answer in zip(ALL, answers, strict=True) if not answer.ok}
+        answers = list(pool.map(lambda component: components.of(target, component).whole(), COMPONENT_CLASSES))
+    gaps = {name: answer.why for name, answer in zip(COMPONENT_CLASSES, answers, strict=True) if not answer.ok}
     return rows, gaps
 
 

@@ -19,13 +19,13 @@ from chaosblink.system import text_files
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")
 """The figures that every step must have for the chart of logins, and for that of latency."""
-LOOKS = (Look("ok"), Look("line4", "5 3"))
+LINE_STYLES = (Look("ok"), Look("line4", "5 3"))
 """Colour and dashes of a chart's two lines."""
 HEADROOM = 1.15
 """Leaves room for the knee's name above the lines."""
 
 
-def lacking(steps: Sequence[Step], needs: Sequence[str]) -> list[str]:
+def missing_figures(steps: Sequence[Step], needs: Sequence[str]) -> list[str]:
     """List what a chart needs and a step lacks; only numbers count as figures."""
     return [
         f"step {place} ({step.get('users', 'an unknown number of')} users) has no {name}"
@@ -35,13 +35,13 @@ def lacking(steps: Sequence[Step], needs: Sequence[str]) -> list[str]:
     ]
 
 
-def logins(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
+def logins_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
     """Draw the logins per second that the users offered and achieved; None if a step lacks a figure.
 
     Users wait for each answer, so what they offer depends on the platform. "Offered" assumes that each user stays as
     fast as in the first step.
     """
-    if not steps or lacking(steps, LOGINS_NEED):
+    if not steps or missing_figures(steps, LOGINS_NEED):
         return None
     per_user = steps[0]["logins_per_s"] / steps[0]["users"]
     note = (
@@ -52,24 +52,24 @@ def logins(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
         "achieved": [step["logins_per_s"] for step in steps],
         "offered": [per_user * step["users"] for step in steps],
     }
-    return _lines("Logins offered and achieved", steps, series, knee_users, note)
+    return _two_line_chart("Logins offered and achieved", steps, series, knee_users, note)
 
 
-def latency(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
+def latency_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
     """Draw the median and 95th percentile of all requests of each step; None when a step lacks a figure."""
-    if not steps or lacking(steps, LATENCY_NEEDS):
+    if not steps or missing_figures(steps, LATENCY_NEEDS):
         return None
     series = {"median": [step["median_ms"] for step in steps], "95th percentile": [step["p95_ms"] for step in steps]}
     note = "Milliseconds, all requests that succeeded in the step."
-    return _lines("Latency of each step", steps, series, knee_users, note)
+    return _two_line_chart("Latency of each step", steps, series, knee_users, note)
 
 
-def _lines(
+def _two_line_chart(
     title: str, steps: Sequence[Step], series: dict[str, list[float]], knee_users: int | None, note: str
 ) -> Figure:
     """Draw two series over the users, and a line at the knee with its name on the side that has room."""
     users = [step["users"] for step in steps]
-    looks = dict(zip(series, LOOKS, strict=True))
+    looks = dict(zip(series, LINE_STYLES, strict=True))
     knee = "no knee is marked" if knee_users is None else f"knee: {knee_users} users"
 
     def draw(canvas: Canvas) -> None:
@@ -97,7 +97,7 @@ def _lines(
 
 
 NOT_TOLD = "not told"
-BUSY = 0.9
+SATURATED_SHARE = 0.9
 """A machine, or the core of a load generator, counts as saturated above this share."""
 COLUMNS = (
     ("Users", "", "users", "d"),
@@ -110,10 +110,10 @@ COLUMNS = (
     ("Machine", "cores", "machine_cores", ".2f"),
 )
 """Heading, unit, name in a step and format of each column."""
-OF_OPERATION = (("per_s", ",.2f"), ("median_ms", ",.1f"), ("p95_ms", ",.1f"), ("failed", ",d"))
+REQUEST_COLUMNS = (("per_s", ",.2f"), ("median_ms", ",.1f"), ("p95_ms", ",.1f"), ("failed", ",d"))
 """Name and format of the columns in the table by kind of request."""
 
-Facts = dict[str, Any]
+Json = dict[str, Any]
 
 
 class Headline(NamedTuple):
@@ -133,33 +133,35 @@ def render(folder: Path) -> Path:
     if not isinstance(result, dict):
         raise text_files.FileError(f"{folder / KNEE_FILE} holds no measurement")
     text_files.check_format(result, folder / KNEE_FILE)
-    return write_page(folder, Path(__file__).with_name("load.html.j2"), **_view(result, folder.resolve().name))
+    return write_page(
+        folder, Path(__file__).with_name("load.html.j2"), **_template_variables(result, folder.resolve().name)
+    )
 
 
-def _view(result: Facts, folder: str) -> dict[str, Any]:
+def _template_variables(result: Json, folder: str) -> dict[str, Any]:
     """Return the variables of the template."""
     steps = [step for step in result.get("steps") or [] if isinstance(step, dict)]
     knee = result.get("knee") if isinstance(result.get("knee"), dict) else None
     knee_step = next((step for step in steps if knee and step.get("users") == knee.get("users")), None)
     users = knee["users"] if knee and knee_step else None
-    charts = [logins(steps, users), latency(steps, users)]
+    charts = [logins_chart(steps, users), latency_chart(steps, users)]
     return {
         "headline": _headline(result, steps, knee, knee_step),
-        "numbers": _numbers(result, steps, knee_step),
-        "facts": _facts(result),
-        "missing": _missing(result, steps, knee, knee_step),
+        "numbers": _headline_figures(result, steps, knee_step),
+        "facts": _conditions_summary(result),
+        "missing": _missing_data(result, steps, knee, knee_step),
         "charts": list(filter(None, charts)),
         "columns": [(name, unit) for name, unit, _, _ in COLUMNS],
         "rows": [[_formatted(step, key, shape) for _, _, key, shape in COLUMNS] for step in steps],
-        "operations": _operations(steps),
-        "limit": _limit(result, knee_step),
+        "operations": _rows_by_request(steps),
+        "limit": _bottleneck_sentence(result, knee_step),
         "conditions": conditions.pairs({key: result[key] for key in result if key not in ("steps", "knee", "wall")}),
         "when": conditions.moment(result.get("wall")),
         "folder": folder,
     }
 
 
-def _headline(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: Facts | None) -> Headline:
+def _headline(result: Json, steps: list[Json], knee: Json | None, knee_step: Json | None) -> Headline:
     if knee and knee_step:
         why = knee.get("why") or "the reason was not recorded"
         return Headline(f"Knee at {knee_step['users']} users", f"Beyond it {why}.", "kept")
@@ -169,7 +171,7 @@ def _headline(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: 
     return Headline("Unknown", "The measurement does not say whether there was a knee, so none is claimed.", "unknown")
 
 
-def _numbers(result: Facts, steps: list[Facts], knee_step: Facts | None) -> list[tuple[str, str]]:
+def _headline_figures(result: Json, steps: list[Json], knee_step: Json | None) -> list[tuple[str, str]]:
     """Return the figures beside the headline: at the knee, or at the last step where there is none."""
     last_step = steps[-1] if steps else {}
     shown = knee_step or last_step
@@ -183,7 +185,7 @@ def _numbers(result: Facts, steps: list[Facts], knee_step: Facts | None) -> list
     ]
 
 
-def _facts(result: Facts) -> list[tuple[str, str]]:
+def _conditions_summary(result: Json) -> list[tuple[str, str]]:
     mix = result.get("mix") if isinstance(result.get("mix"), dict) else {}
     named = {
         "Target": result.get("target"),
@@ -196,17 +198,17 @@ def _facts(result: Facts) -> list[tuple[str, str]]:
     return [(name, NOT_TOLD if value in (None, "") else str(value)) for name, value in named.items()]
 
 
-def _missing(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: Facts | None) -> list[str]:
+def _missing_data(result: Json, steps: list[Json], knee: Json | None, knee_step: Json | None) -> list[str]:
     """Return a line for each thing that the file lacks."""
     if not steps:
         return ["no step was recorded"]
     missing = [] if "knee" in result else ["whether there was a knee"]
     if knee and not knee_step:
         missing.append(f"the knee is at {knee.get('users', NOT_TOLD)} users, and no step had so many")
-    return missing + lacking(steps, list(dict.fromkeys((*LOGINS_NEED, *LATENCY_NEEDS))))
+    return missing + missing_figures(steps, list(dict.fromkeys((*LOGINS_NEED, *LATENCY_NEEDS))))
 
 
-def _operations(steps: list[Facts]) -> list[list[str]]:
+def _rows_by_request(steps: list[Json]) -> list[list[str]]:
     """Return a row for each kind of request and step."""
     complete_steps = [step for step in steps if isinstance(step.get("operations"), dict)]
     rows = []
@@ -214,12 +216,12 @@ def _operations(steps: list[Facts]) -> list[list[str]]:
         for step in complete_steps:
             figures = step["operations"].get(name)
             if isinstance(figures, dict):
-                cells = [_formatted(figures, key, shape) for key, shape in OF_OPERATION]
+                cells = [_formatted(figures, key, shape) for key, shape in REQUEST_COLUMNS]
                 rows.append([name, _formatted(step, "users", "d"), *cells])
     return rows
 
 
-def _limit(result: Facts, knee_step: Facts | None) -> str:
+def _bottleneck_sentence(result: Json, knee_step: Json | None) -> str:
     """Say what limited the load: a saturated machine or load generator would show a knee for any platform."""
     machine = (knee_step or {}).get("machine_cores")
     generator = (knee_step or {}).get("generator_cores")
@@ -227,14 +229,14 @@ def _limit(result: Facts, knee_step: Facts | None) -> str:
     if not (is_number(machine) and is_number(generator) and is_number(cores)):
         return ""
     used = f"At the knee the load generator used {generator:.2f} cores, the whole machine {machine:.2f} of {cores}"
-    if generator >= BUSY:
+    if generator >= SATURATED_SHARE:
         return f"{used}: one Locust process can do no more, so the knee may be the generator's."
-    if machine >= BUSY * cores:
+    if machine >= SATURATED_SHARE * cores:
         return f"{used}: no core was idle, so the knee is the machine's and not the design's."
     return f"{used}: neither of them was at its limit."
 
 
-def _formatted(figures: Facts, name: str, shape: str) -> str:
+def _formatted(figures: Json, name: str, shape: str) -> str:
     value = figures.get(name)
     if not is_number(value):
         return NOT_TOLD

@@ -22,7 +22,7 @@ from typing import Any
 
 import psutil
 
-from blinkchamber.load.steps import KNEE_FILE, Knee, Step, knee, summarised, users_of_steps
+from blinkchamber.load.steps import KNEE_FILE, Knee, Step, knee_of, summarise_step, users_of_steps
 from chaosblink import components
 from chaosblink.clients.locust import SCRIPT, against, headless
 from chaosblink.instances import PlatformError
@@ -38,7 +38,7 @@ def mixes() -> dict[str, Any]:
     return found
 
 
-def command(target: Target, *options: str) -> list[str]:
+def locust_command(target: Target, *options: str) -> list[str]:
     """Return the command line for the user's own Locust against the platform's edge, with these options."""
     return [str(Path(sys.executable).parent / "locust"), *against(target), *options]
 
@@ -78,7 +78,7 @@ START_WITHIN_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class KneeSearch:
     """The search: measured seconds per step, users in the first and the largest step, and the mix."""
 
     seconds: float = 12.0
@@ -87,8 +87,8 @@ class Plan:
     mix: str = "everyday"
 
 
-def find_knee(target: Target, folder: Path, plan: Plan, progress: Callable[[str], None]) -> Path:
-    """Increase the users until `knee` finds the limit; write `knee.json` to the folder and return its path.
+def find_knee(target: Target, folder: Path, plan: KneeSearch, progress: Callable[[str], None]) -> Path:
+    """Increase the users until `knee_of` finds the limit; write `knee.json` to the folder and return its path.
 
     PlatformError if a step has no usable result, because then the platform's capacity is unknown.
     """
@@ -98,7 +98,7 @@ def find_knee(target: Target, folder: Path, plan: Plan, progress: Callable[[str]
     for users in users_of_steps(plan.first, plan.most):
         steps.append(_run_step(target, folder, plan, users))
         progress(_one_line(steps[-1]))
-        reached = knee(steps)
+        reached = knee_of(steps)
         if reached:
             break
     file = folder / KNEE_FILE
@@ -115,7 +115,7 @@ def _one_line(step: Step) -> str:
     )
 
 
-def concluded(file: Path) -> str:
+def summarise_knee_file(file: Path) -> str:
     """Return the two lines that sum up a knee.json for the terminal."""
     result = json.loads(file.read_text(encoding="utf-8"))
     at_knee = result["knee"]
@@ -128,7 +128,7 @@ def concluded(file: Path) -> str:
     return f"{knee_line}\none core of load generator drives {per_core:.0f} requests/s of this mix"
 
 
-def _run_step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
+def _run_step(target: Target, folder: Path, plan: KneeSearch, users: int) -> Step:
     """Run Locust with this many users, and return the step's figures."""
     request_log = folder / f"users-{users:03d}.jsonl"
     log = folder / f"users-{users:03d}.log"
@@ -144,12 +144,12 @@ def _run_step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
         except PlatformError:
             raise PlatformError(f"Locust ended early; see {log}") from None
     try:
-        return summarised(users, measured)
+        return summarise_step(users, measured)
     except ValueError as error:
         raise PlatformError(f"{error}; see {log}") from None
 
 
-def _knee_file_content(target: Target, plan: Plan, steps: list[Step], reached: Knee | None) -> dict[str, Any]:
+def _knee_file_content(target: Target, plan: KneeSearch, steps: list[Step], reached: Knee | None) -> dict[str, Any]:
     """Return the content of `knee.json`."""
     at_knee = next((step for step in steps if reached and step.users == reached.users), steps[-1])  # else the last
     version = "unknown"

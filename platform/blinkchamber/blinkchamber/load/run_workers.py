@@ -1,7 +1,8 @@
 """Starts and runs Locust's worker pods for a chaos run in a cluster that needs more load than one process can send.
 
-The run's own pod has one core and may not create pods. So the user's machine starts the workers (`beside`), and each
-of them calls `serve`. They share the run's node and volume, so they use its clock and write into its folder.
+The run's own pod has one core and may not create pods. So the user's machine starts the workers (`worker_pods_beside`),
+and each of them calls `serve_as_worker`. They share the run's node and volume, so they use its clock and write into its
+folder.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.waiting import until
 
-LOOK_EVERY_S = 0.25
+POLL_EVERY_S = 0.25
 """Seconds between two checks of the master. That is less than a master takes to start, so no end is missed."""
 
 
-def needed(command: list[str], values: Mapping[str, Any]) -> int:
+def worker_count(command: list[str], values: Mapping[str, Any]) -> int:
     """Return the number of worker pods for a `chaosblink` command line; 0 if the run's own pod sends the load.
 
     The chart's value `rates.workers` sets the number. Without it, an absolute `--load` gets as many as its rate
@@ -46,7 +47,7 @@ def needed(command: list[str], values: Mapping[str, Any]) -> int:
 
 
 @contextmanager
-def beside(api: Api, run: Job, count: int, options: str) -> Iterator[None]:
+def worker_pods_beside(api: Api, run: Job, count: int, options: str) -> Iterator[None]:
     """Give a run its worker pods, and remove them afterwards. The run is stopped if they do not start."""
     pods = ExitStack()
     try:
@@ -63,12 +64,12 @@ def beside(api: Api, run: Job, count: int, options: str) -> Iterator[None]:
             pods.close()
 
 
-def serve(api: Api, target: Target, run: str) -> None:
+def serve_as_worker(api: Api, target: Target, run: str) -> None:
     """Be a Locust worker for each master that the Job `run` starts, one per experiment, until the Job ends."""
     while address := _next_master(api, run):
         command = locust.alone(target, "--worker", "--master-host", address, "--loglevel", "WARNING")
         with ChildProcess("locust", command, Path(tempfile.gettempdir(), "locust.log"), locust.environment(target)):
-            until(lambda: not _listens(address), math.inf, "the master has ended", every=LOOK_EVERY_S)
+            until(lambda: not _listens(address), math.inf, "the master has ended", every=POLL_EVERY_S)
 
 
 def _next_master(api: Api, run: str) -> str:

@@ -14,16 +14,16 @@ from typing import Any
 from chaosblink.runs.load_step import Measurement
 
 KNEE_FILE = "knee.json"
-FEWEST_REQUESTS = 20
+MIN_SUCCESSFUL_REQUESTS = 20
 """A step needs this many successful requests for its 95th percentile."""
-SETUP = "machine-setup"
+SETUP_REQUEST = "machine-setup"
 """Requests that only prepare a user and do not belong to the mix."""
-LOGIN = "token"
+LAST_LOGIN_REQUEST = "token"
 """The last request of a login; if it succeeds, the login succeeded."""
 
 
 @dataclass(frozen=True, slots=True)
-class Operation:
+class RequestFigures:
     """One kind of request in a step; times are milliseconds."""
 
     per_s: float
@@ -45,7 +45,7 @@ class Step:
     failed: int
     generator_cores: float
     machine_cores: float
-    operations: dict[str, Operation]
+    operations: dict[str, RequestFigures]
 
     @property
     def requests_per_generator_core(self) -> float:
@@ -53,37 +53,37 @@ class Step:
         return self.requests_per_s / self.generator_cores if self.generator_cores else 0.0
 
 
-def summarised(users: int, measured: Measurement) -> Step:
+def summarise_step(users: int, measured: Measurement) -> Step:
     """Return a step's figures; ValueError if too few requests succeeded."""
-    requests = [each for each in measured.requests if each["step"] != SETUP]
+    requests = [each for each in measured.requests if each["step"] != SETUP_REQUEST]
     succeeded = [each for each in requests if each["ok"]]
-    if len(succeeded) < FEWEST_REQUESTS:
+    if len(succeeded) < MIN_SUCCESSFUL_REQUESTS:
         raise ValueError(f"only {len(succeeded)} requests succeeded with {users} users, too few for a result")
     by_name: dict[str, list[dict[str, Any]]] = defaultdict(list)
     for request in requests:
         by_name[request["step"]].append(request)
-    median, p95 = _percentiles(succeeded)
+    median, p95 = _median_and_p95_ms(succeeded)
     return Step(
         users=users,
         seconds=round(measured.seconds, 2),
         requests_per_s=round(len(succeeded) / measured.seconds, 2),
-        logins_per_s=round(sum(each["step"] == LOGIN for each in succeeded) / measured.seconds, 2),
+        logins_per_s=round(sum(each["step"] == LAST_LOGIN_REQUEST for each in succeeded) / measured.seconds, 2),
         median_ms=median,
         p95_ms=p95,
         failed=len(requests) - len(succeeded),
         generator_cores=round(measured.generator_cores, 3),
         machine_cores=round(measured.machine_cores, 3),
-        operations={name: _operation(alike, measured.seconds) for name, alike in sorted(by_name.items())},
+        operations={name: _request_figures(alike, measured.seconds) for name, alike in sorted(by_name.items())},
     )
 
 
-def _operation(requests: list[dict[str, Any]], seconds: float) -> Operation:
+def _request_figures(requests: list[dict[str, Any]], seconds: float) -> RequestFigures:
     succeeded = [each for each in requests if each["ok"]]
-    median, p95 = _percentiles(succeeded) if succeeded else (0.0, 0.0)
-    return Operation(round(len(succeeded) / seconds, 2), median, p95, len(requests) - len(succeeded))
+    median, p95 = _median_and_p95_ms(succeeded) if succeeded else (0.0, 0.0)
+    return RequestFigures(round(len(succeeded) / seconds, 2), median, p95, len(requests) - len(succeeded))
 
 
-def _percentiles(lines: list[dict[str, Any]]) -> tuple[float, float]:
+def _median_and_p95_ms(lines: list[dict[str, Any]]) -> tuple[float, float]:
     """Return median and 95th percentile of the durations in milliseconds."""
     durations = sorted((line["end"] - line["start"]) / 1e6 for line in lines)
     if len(durations) == 1:
@@ -92,11 +92,11 @@ def _percentiles(lines: list[dict[str, Any]]) -> tuple[float, float]:
     return round(cuts[9], 2), round(cuts[18], 2)
 
 
-GROWTH = 1.05
+MIN_THROUGHPUT_GROWTH = 1.05
 """Throughput has stopped growing if a step does not reach this multiple of the best earlier step."""
-SLOWER = 2.0
+MAX_MEDIAN_GROWTH = 2.0
 """The limit for a step's median, as a multiple of the first step's."""
-STEEPNESS = 1.5
+USERS_GROWTH = 1.5
 """Each step has this multiple of the previous step's users, but at least one more."""
 
 
@@ -114,10 +114,10 @@ def users_of_steps(first: int, most: int) -> Iterator[int]:
     users = first
     while users <= most:
         yield users
-        users = max(users + 1, round(users * STEEPNESS))
+        users = max(users + 1, round(users * USERS_GROWTH))
 
 
-def knee(steps: list[Step]) -> Knee | None:
+def knee_of(steps: list[Step]) -> Knee | None:
     """Return the knee if the last step was beyond it; None while the platform has spare capacity."""
     if len(steps) < 2:
         return None
@@ -126,11 +126,11 @@ def knee(steps: list[Step]) -> Knee | None:
     best = max(before, key=lambda step: step.requests_per_s)
     if last.failed and not best.failed:
         return Knee(best.users, best.requests_per_s, f"{last.failed} requests failed with {last.users} users")
-    if last.requests_per_s < best.requests_per_s * GROWTH:
+    if last.requests_per_s < best.requests_per_s * MIN_THROUGHPUT_GROWTH:
         gain = (last.requests_per_s / best.requests_per_s - 1) * 100
         why = f"throughput stopped growing: {gain:+.0f} % with {last.users} users in place of {best.users}"
         return Knee(best.users, best.requests_per_s, why)
-    slowest_allowed_ms = SLOWER * first.median_ms
+    slowest_allowed_ms = MAX_MEDIAN_GROWTH * first.median_ms
     if last.median_ms >= slowest_allowed_ms:
         fast_enough = [step for step in before if step.median_ms < slowest_allowed_ms]
         best = max(fast_enough, key=lambda step: step.requests_per_s)

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.cluster.release_suite import ReleaseJob
-from blinkchamber.load.steps import LOGIN, SETUP
+from blinkchamber.load.steps import LAST_LOGIN_REQUEST, SETUP_REQUEST
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.system.interrupts import undisturbed
 
-Say = Callable[[str], None]
+Progress = Callable[[str], None]
 CONNECT_WITHIN_S = 120
 """Seconds that the master waits for its workers' pods."""
 
@@ -65,7 +65,9 @@ class Throughput:
         )
 
 
-def drive(api: Api, command_options: str, counts: Iterable[int], load: Load, folder: Path, say: Say) -> Path:
+def measure_each_worker_count(
+    api: Api, command_options: str, counts: Iterable[int], load: Load, folder: Path, say: Progress
+) -> Path:
     """Run the same load with each number of workers in turn; write the results to `workers.json` in the folder.
 
     PlatformError if a load has no usable result; the remaining ones are not started.
@@ -86,16 +88,18 @@ def _master_output(api: Api, command_options: str, workers: int, load: Load) -> 
     wait = ["--master", "--expect-workers", str(workers), "--expect-workers-max-wait", str(CONNECT_WITHIN_S)]
     output: list[str] = []
     with ExitStack() as pods:
-        master = pods.enter_context(_pod(api, command_options, [*load.options(), *wait]))
+        master = pods.enter_context(_load_job(api, command_options, [*load.options(), *wait]))
         address = master.address()
         for _ in range(workers):
-            pods.enter_context(_pod(api, command_options, ["--mix", load.mix, "--worker", "--master-host", address]))
+            pods.enter_context(
+                _load_job(api, command_options, ["--mix", load.mix, "--worker", "--master-host", address])
+            )
         master.run(output.append)
     return output
 
 
 @contextmanager
-def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
+def _load_job(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
     """Yield a Job that runs `chaosblink load` with these options, and remove it afterwards."""
     job = ReleaseJob(api, ["load", *options], command_options)
     try:
@@ -117,14 +121,14 @@ def _statistics(output: list[str]) -> list[dict[str, Any]]:
 
 
 def _throughput(workers: int, entries: list[dict[str, Any]]) -> Throughput:
-    counted = [each for each in entries if each["name"] != SETUP]
+    counted = [each for each in entries if each["name"] != SETUP_REQUEST]
     succeeded = {each["name"]: each["num_requests"] - each["num_failures"] for each in counted}
-    if not succeeded.get(LOGIN):
+    if not succeeded.get(LAST_LOGIN_REQUEST):
         raise PlatformError(f"{workers} workers: no login succeeded, so there is no result")
     seconds = max(each["last_request_timestamp"] for each in counted) - min(each["start_time"] for each in counted)
     return Throughput(
         workers,
-        logins_per_s=round(succeeded[LOGIN] / seconds, 1),
+        logins_per_s=round(succeeded[LAST_LOGIN_REQUEST] / seconds, 1),
         requests_per_s=round(sum(succeeded.values()) / seconds, 1),
         failed=sum(each["num_failures"] for each in counted),
     )

@@ -26,22 +26,22 @@ import psutil
 
 from blinkchamber import creator
 from blinkchamber.chart import secret_files, vault_program
-from blinkchamber.chart.certificates import Authority
-from blinkchamber.chart.chart_values import laid_over
-from blinkchamber.chart.zitadel_clients import needs_set_up
+from blinkchamber.chart.certificates import CertificateAuthority
+from blinkchamber.chart.chart_values import merge_keeping_nulls
+from blinkchamber.chart.zitadel_clients import identity_needs_set_up
 from blinkchamber.local import network, preflight, unpacked, zitadel
-from blinkchamber.local.environment import environment, hosts, run_as
+from blinkchamber.local.environment import hosts_file_text, start_script_variables, system_user_of
 from blinkchamber.local.layout import COMPONENTS, Layout
-from blinkchamber.local.supervisor import Supervisor, configure
+from blinkchamber.local.supervisor import Supervisor, write_supervisor_configuration
 from blinkchamber.local.target import (
     LocalTarget,
-    coming_up,
-    own_state,
+    changeable_state_folder,
+    local_platform_names,
+    lock_while_coming_up,
+    platform_state_folder,
     processes_of,
     read_record,
     refuse_while_coming_up,
-    standing,
-    state_of,
     write_record,
 )
 from blinkchamber.locations import CHART
@@ -53,7 +53,7 @@ from chaosblink.waiting import Timeout, until, wait_or_fail
 
 Progress = Callable[[str], None]
 
-COMES_UP_WITHIN = 90.0
+COMES_UP_WITHIN_S = 90.0
 """Seconds for a component to become healthy: over twice the 40 s that are promised for the whole platform."""
 
 
@@ -73,25 +73,25 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
     """
     if not name.replace("-", "").isalnum() or len(name) > 30:
         raise PlatformError(f"--name {name!r}: use up to 30 letters, digits and hyphens")
-    if values["storage"]["enabled"] and (why := preflight.cannot_mount()):
+    if values["storage"]["enabled"] and (why := preflight.why_volume_cannot_mount()):
         progress(f"storage is left out: {why}")
-        values = laid_over(values, {"storage": {"enabled": False}})
-    namespaces = preflight.check(network_kind, name, values)
+        values = merge_keeping_nulls(values, {"storage": {"enabled": False}})
+    namespaces = preflight.check_and_choose_namespaces(network_kind, name, values)
     zitadel_binary = zitadel.program(values, namespaces, progress)  # None for our imitation of ZITADEL
     vault_binary = vault_program.choose(values, progress)  # None for OpenBao
-    values = laid_over(values, {"vault": {"product": "vault" if vault_binary else "openbao"}})
+    values = merge_keeping_nulls(values, {"vault": {"product": "vault" if vault_binary else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
-        layout, state = _claim(name, values, namespaces, stack)
+        layout, state = _claim_name_and_addresses(name, values, namespaces, stack)
         try:
-            _prepare(layout, state, vault_binary)
+            _create_network_and_files(layout, state, vault_binary)
             if zitadel_binary:
                 _install_program(zitadel_binary, state / "bin" / "zitadel")
-            _unpack(layout, state, progress)
+            _unpack_packages(layout, state, progress)
             progress(f"{len(layout.instances())} instances, addresses {layout.prefix}.0/24")
-            configure(layout, state)
+            write_supervisor_configuration(layout, state)
             Supervisor(state).launch()
             if start:
-                _start(LocalTarget(name), progress)
+                _start_servers(LocalTarget(name), progress)
         except BaseException as error:
             with undisturbed():  # ignores a second Ctrl-C
                 keep_logs(state, error, progress)
@@ -116,9 +116,11 @@ def keep_logs(state: Path, error: BaseException, progress: Progress) -> None:
                 progress(f"all logs are kept in {folder}")
 
 
-def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStack) -> tuple[Layout, Path]:
+def _claim_name_and_addresses(
+    name: str, values: dict, namespaces: bool, stack: contextlib.ExitStack
+) -> tuple[Layout, Path]:
     """Create the platform's folder and claim addresses; the platform is locked as coming up until `stack` ends."""
-    state, root = state_of(name), state_root()
+    state, root = platform_state_folder(name), state_root()
     root.mkdir(mode=0o755, parents=True, exist_ok=True)
     with filelock.FileLock(root / "claims.lock"):
         if state.exists():
@@ -135,7 +137,7 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
         layout = Layout(name, values, _free_prefix(root, namespaces), namespaces)
         state.mkdir(mode=0o755)
         try:
-            stack.enter_context(coming_up(state))
+            stack.enter_context(lock_while_coming_up(state))
             creator.record(state)
             write_record(state, layout, "coming up")
         except BaseException:  # without a record, `down` would not find it and `up` would refuse its name
@@ -147,35 +149,35 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
 
 def _free_prefix(root: Path, namespaces: bool) -> str:
     """Return a /24 that no platform uses, wherever its state is; with namespaces, claim it."""
-    layouts = [read_record(name)[0] for name in standing()]
+    layouts = [read_record(name)[0] for name in local_platform_names()]
     taken = {layout.prefix for layout in layouts}
     # A loopback address looks free until a server listens, so each state folder starts at another.
     begin = zlib.crc32(os.fsencode(root)) % 256
     loopback = (f"127.18.{(begin + number) % 256}" for number in range(256))
-    candidates = network.prefixes() if namespaces else loopback
+    candidates = network.candidate_prefixes() if namespaces else loopback
     for prefix in candidates:
         if prefix in taken or network.is_in_use(prefix):
             continue
-        if not namespaces or network.claim(prefix):
+        if not namespaces or network.claim_prefix(prefix):
             return prefix
     if namespaces:
         raise PlatformError(
             f"no free address range: {len(taken)} platforms exist here, and this machine has routes into the rest of "
-            f"{' and '.join(network.RANGES)}; remove one with `chaosblink down`, or use `--network loopback`"
+            f"{' and '.join(network.ADDRESS_RANGES)}; remove one with `chaosblink down`, or use `--network loopback`"
         )
     raise PlatformError(f"no free address range in 127.18.0.0/16: {len(taken)} platforms exist here; `chaosblink down`")
 
 
-def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
+def _create_network_and_files(layout: Layout, state: Path, vault: Path | None) -> None:
     """Create the network, the secrets, the CA and every instance's files. `vault` is None for OpenBao."""
     if layout.namespaces:
         network.create(layout)
     needed = {name for each in layout.instances() for name in layout.secrets(each)}
-    if needs_set_up(layout.values):
+    if identity_needs_set_up(layout.values):
         needed.add("vault-clients-password")
     secret_files.create(state / "secrets", needed, generated_ids=bool(layout.values["zitadel"].get("generatedIds")))
     renews_certificates = bool(layout.instances("certificates"))
-    authority = Authority(layout.name, renewed=renews_certificates)
+    authority = CertificateAuthority(layout.name, renewed=renews_certificates)
     (state / "ca.crt").write_bytes(authority.certificate())
     if renews_certificates:
         write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
@@ -189,7 +191,7 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
     if vault:
         _install_program(vault, state / "bin" / "vault")
     else:
-        _install_program(preflight.bao().resolve(), state / "bin" / "bao")
+        _install_program(preflight.openbao_path().resolve(), state / "bin" / "bao")
         (state / "bin" / "vault").symlink_to("bao")  # the documented procedures call it `vault`
     for instance in layout.instances():
         _fill_instance_folder(layout, state, instance, authority)
@@ -206,13 +208,15 @@ def _install_program(program: Path, destination: Path) -> None:
         destination.chmod(0o755)
 
 
-def _unpack(layout: Layout, state: Path, progress: Progress) -> None:
+def _unpack_packages(layout: Layout, state: Path, progress: Progress) -> None:
     """Unpack the Debian packages that some servers need but that are not installed, and name the servers left out."""
     if layout.left_out:
         lacking = "Debian 12" if layout.namespaces else "namespaces, which only root can make, and Debian 12"
         progress(f"not run: {', '.join(layout.left_out)}; they need {lacking}")
-    if used := {instance.component for instance in layout.instances() if unpacked.packages(instance.component)}:
-        (state / "packages").symlink_to(unpacked.provide(used, state_root(), progress))
+    if used := {
+        instance.component for instance in layout.instances() if unpacked.packages_to_unpack(instance.component)
+    }:
+        (state / "packages").symlink_to(unpacked.ensure_unpacked(used, state_root(), progress))
 
 
 def _copy_chart_files(destination: Path, *folders: str) -> None:
@@ -225,19 +229,19 @@ def _copy_chart_files(destination: Path, *folders: str) -> None:
         copy.chmod(0o755 if file.suffix in (".sh", ".pl", "") else 0o644)
 
 
-def _fill_instance_folder(layout: Layout, state: Path, instance: Instance, authority: Authority) -> None:
+def _fill_instance_folder(layout: Layout, state: Path, instance: Instance, authority: CertificateAuthority) -> None:
     """Fill an instance's folder: data, secrets, certificates and, for a client of the edge, its hosts file."""
     home = state / "instances" / instance.name
     (home / "data").mkdir(mode=0o700, parents=True)
-    secret_files.hand_out(layout.secrets(instance), state / "secrets", home / "secrets")
+    secret_files.copy_to_instance(layout.secrets(instance), state / "secrets", home / "secrets")
     if names := layout.host_names(instance.component):
         authority.issue(home / "tls", layout.addresses(instance), [instance.name, *names])
     else:
         (home / "tls").mkdir(mode=0o700)
         (home / "tls" / "ca.crt").write_bytes(authority.certificate())
     if layout.uses_edge(instance.component):
-        (home / "hosts").write_text(hosts(layout, instance))
-    _chown_tree(home, run_as(instance))
+        (home / "hosts").write_text(hosts_file_text(layout, instance))
+    _chown_tree(home, system_user_of(instance))
 
 
 def _chown_tree(home: Path, user: str) -> None:
@@ -247,7 +251,7 @@ def _chown_tree(home: Path, user: str) -> None:
         shutil.chown(path, user)
 
 
-def _start(target: LocalTarget, progress: Progress) -> None:
+def _start_servers(target: LocalTarget, progress: Progress) -> None:
     """Start the components in the order of their dependencies; StartFailed with the log of one that stays unhealthy."""
     started: set[str] = set()
 
@@ -271,7 +275,7 @@ def _start(target: LocalTarget, progress: Progress) -> None:
     wait_for("vault", "postgresql")
     start("pgpool", "identity")
     wait_for("pgpool", "sentinel", "identity", "edge")
-    if needs_set_up(target.settings):
+    if identity_needs_set_up(target.settings):
         zitadel.set_up(target)
         progress("  identity set up")
     remaining = [name for name in COMPONENTS if name not in started and target.instances(name)]
@@ -292,7 +296,7 @@ def _until_healthy(target: LocalTarget, instance: Instance) -> None:
         return subprocess.run(command, env=variables, capture_output=True, check=False, timeout=10).returncode == 0
 
     try:
-        until(healthy, COMES_UP_WITHIN, f"{instance.name} is healthy", every=0.3)
+        until(healthy, COMES_UP_WITHIN_S, f"{instance.name} is healthy", every=0.3)
     except Timeout as timeout:
         message = f"{instance.name} did not come up: {timeout}"
         raise StartFailed(message, instance.name, target.log(instance) or "(no log)") from None
@@ -301,7 +305,7 @@ def _until_healthy(target: LocalTarget, instance: Instance) -> None:
 def set_up_vault(target: LocalTarget) -> None:
     """Initialise Vault, give it its policies and secrets, and hand each identity node its AppRole."""
     secrets = target.state / "secrets"
-    variables = environment(target.layout, target.state, target.instances("vault")[0])
+    variables = start_script_variables(target.layout, target.state, target.instances("vault")[0])
     variables |= {"SECRETS": str(secrets), "SETUP_DIR": str(secrets), "SETUP_AUTH": "approle"}
     script = target.state / "files" / "vault" / "setup.sh"
     log = target.state / "logs" / "vault-setup.log"
@@ -313,7 +317,7 @@ def set_up_vault(target: LocalTarget) -> None:
         its_secrets = target.state / "instances" / instance.name / "secrets"
         for name in ("role-id", "secret-id"):
             write_private(its_secrets / f"approle-{name}", (secrets / f"zitadel-{name}").read_bytes())
-        _chown_tree(its_secrets, run_as(instance))
+        _chown_tree(its_secrets, system_user_of(instance))
 
 
 def down(name: str) -> None:
@@ -321,9 +325,9 @@ def down(name: str) -> None:
 
     PlatformError if there is none, or if a process survives.
     """
-    own_state(name)  # fails early if there is no such platform
+    changeable_state_folder(name)  # fails early if there is no such platform
     with filelock.FileLock(state_root() / "claims.lock"):
-        state = own_state(name)  # again, because another `down` may have been quicker
+        state = changeable_state_folder(name)  # again, because another `down` may have been quicker
         layout, _ = read_record(name)
         if layout.name != name:
             raise PlatformError(f"{state} is not a platform's own folder, but has the record of {layout.name!r}")
@@ -334,7 +338,7 @@ def _remove(layout: Layout, state: Path) -> None:
     Supervisor(state).kill()
     if not layout.namespaces:
         _end_processes(layout, state)
-        _free_memory(layout, state)
+        _free_shared_memory(layout, state)
     elif not network.name_is_reused(layout):  # else those namespaces now belong to another platform
         _end_processes(layout, state)
         network.destroy(layout)
@@ -344,9 +348,9 @@ def _remove(layout: Layout, state: Path) -> None:
     shutil.rmtree(state)  # the record last, so that an interrupted removal can be repeated
 
 
-def _free_memory(layout: Layout, state: Path) -> None:
+def _free_shared_memory(layout: Layout, state: Path) -> None:
     """Free PgPool's shared memory, which outlives its processes if there is no IPC namespace."""
-    variables = environment(layout, state, layout.instances("pgpool")[0])
+    variables = start_script_variables(layout, state, layout.instances("pgpool")[0])
     script = [str(state / "files" / "pgpool" / "free-memory.sh")]
 
     def freed() -> bool:

@@ -19,7 +19,7 @@ from chaosblink.instances import Instance
 from chaosblink.system.environment import minimal
 
 
-def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, str]:
+def start_script_variables(layout: Layout, state: Path, instance: Instance) -> dict[str, str]:
     """Return the variables of one instance; see docs/reference/configuration.md for what each means."""
     home = state / "instances" / instance.name
     system = minimal()
@@ -37,7 +37,7 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
         "FILES": files,
         "HOME": str(home / "data"),
         "PATH": os.pathsep.join((*wrappers, str(state / "bin"), system["PATH"])),
-        "RUN_AS": run_as(instance),
+        "RUN_AS": system_user_of(instance),
     }
     if layout.speaks_tls_everywhere:
         variables |= _tls_variables(home)
@@ -46,7 +46,7 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
     if layout.uses_edge(instance.component):
         variables |= _edge_variables(layout)
     variables |= layout.reached(instance.component)  # the servers to which it connects
-    variables |= components.ALL[instance.component].variables(layout, instance)
+    variables |= components.COMPONENT_CLASSES[instance.component].variables(layout, instance)
     return variables | {name: str(setting) for name, setting in layout.settings(instance).items()}
 
 
@@ -56,7 +56,7 @@ def _tls_variables(home: Path) -> dict[str, str]:
     return {"TRUSTED_CA": ca_file, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca_file}
 
 
-def run_as(instance: Instance) -> str:
+def system_user_of(instance: Instance) -> str:
     """Return the user that a start script switches to; empty if the caller is not root and cannot switch.
 
     A server without its own user stays root, because the user of sudo may have no access to its program.
@@ -81,13 +81,13 @@ def _edge_variables(layout: Layout) -> dict[str, str]:
     }
 
 
-def enter(layout: Layout, state: Path, instance: Instance) -> list[str]:
+def enter_instance_prefix(layout: Layout, state: Path, instance: Instance) -> list[str]:
     """Return the prefix that makes a command run where the instance runs, with the same host names."""
     if not layout.namespaces:
         return []
-    prefix = network.entering(instance.node)
+    prefix = network.nsenter_prefix(instance.node)
     # Shell commands, in which $0 is the platform's folder: show the instance its unpacked packages and its hosts file.
-    mounts = unpacked.LAY_OVER if unpacked.packages(instance.component) else ""
+    mounts = unpacked.MOUNT_OVERLAYS_SCRIPT if unpacked.packages_to_unpack(instance.component) else ""
     if layout.uses_edge(instance.component):
         mounts += f'mount --bind "$0/instances/{instance.name}/hosts" /etc/hosts; '
     if not mounts:
@@ -95,16 +95,16 @@ def enter(layout: Layout, state: Path, instance: Instance) -> list[str]:
     return [*prefix, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)]
 
 
-def hosts(layout: Layout, instance: Instance) -> str:
+def hosts_file_text(layout: Layout, instance: Instance) -> str:
     """Return an instance's hosts file. Each instance has another edge first, so that all edges carry traffic."""
     first = instance.ordinal % len(layout.edges)
     edges = layout.edges[first:] + layout.edges[:first]
     return "127.0.0.1 localhost\n" + "".join(f"{edge.address} {EDGE_HOST} {REDIS_HOST}\n" for edge in edges)
 
 
-def as_user(layout: Layout, instance: Instance) -> list[str]:
+def switch_user_prefix(layout: Layout, instance: Instance) -> list[str]:
     """Return the prefix that runs an optional server as its user. The core's start scripts switch by themselves."""
-    user = run_as(instance)
+    user = system_user_of(instance)
     is_optional = bool(layout.entry(instance.component))
     if not user or not is_optional:
         return []

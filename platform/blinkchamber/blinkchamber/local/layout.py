@@ -1,7 +1,8 @@
 """Derives the instances of a local platform from the chart's values: their names, addresses, secrets and host names.
 
-Each component class lists its `Group`s, which are like StatefulSets: Redis has one of masters and one of replicas.
-Optional servers are described below the key `servers` of the values; `Layout.entry` returns such a description.
+Each component class lists its `InstanceGroup`s, which are like StatefulSets: Redis has one of masters and one of
+replicas. Optional servers are described below the key `servers` of the values; `Layout.entry` returns such a
+description.
 
 Each optional server belongs to a `part`, such as `mail`, which the values switch on or off. A Redis set is a master
 with its replicas. The edge is the HAProxy in front of all servers.
@@ -15,9 +16,9 @@ from typing import Any
 
 from blinkchamber import components
 from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
-from blinkchamber.chart.chart_values import cheap, complete, overridden
+from blinkchamber.chart.chart_values import apply_overrides, cheap_security_values, with_chart_defaults
 from blinkchamber.components import identity
-from blinkchamber.components.deployed import Group
+from blinkchamber.components.deployed import InstanceGroup
 from blinkchamber.local import unpacked
 from chaosblink.components import Server
 from chaosblink.instances import Instance, PlatformError
@@ -31,7 +32,7 @@ TLS_NAMES = {
     "backup": (),
 }
 """Servers that speak TLS if `tls.everywhere` is set, and their names for clients that use the edge."""
-COMPONENTS = tuple(components.ALL)
+COMPONENTS = tuple(components.COMPONENT_CLASSES)
 FIRST_FREE_OCTET = 200
 """Lowest last octet of the addresses for servers whose module names none."""
 REQUIRED_PARTS = ("zitadel", "vault", "vault.setup", "edge")
@@ -40,7 +41,7 @@ REQUIRED_PARTS = ("zitadel", "vault", "vault.setup", "edge")
 
 def load_values(overrides: tuple[str, ...] = ()) -> dict[str, Any]:
     """Return a local platform's values with overrides (see `chart_values.overridden`); PlatformError if invalid."""
-    values = complete(overridden(cheap(), overrides))
+    values = with_chart_defaults(apply_overrides(cheap_security_values(), overrides))
     for part in REQUIRED_PARTS:
         if not value_at(values, f"{part}.enabled"):
             raise PlatformError(f"{part}.enabled=false: a local platform needs it; only a cluster can have another one")
@@ -84,7 +85,7 @@ class Layout:
         """Return all instances, or one component's, in order of name."""
         instances = []
         next_free = FIRST_FREE_OCTET
-        for server in components.ALL.values():
+        for server in components.COMPONENT_CLASSES.values():
             for group in server.groups:
                 size = self._size(server, group)
                 first_octet = group.first or next_free
@@ -95,7 +96,7 @@ class Layout:
             instances = [each for each in instances if each.component == component]
         return sorted(instances, key=lambda each: each.name)
 
-    def _size(self, server: type[Server], group: Group) -> int:
+    def _size(self, server: type[Server], group: InstanceGroup) -> int:
         """Return a group's size; each Redis master has a replica, because it cannot fail over without one."""
         if not group.replicas:  # an optional server
             return int(self.entry(server.name).get("replicaCount", 0))
@@ -106,7 +107,7 @@ class Layout:
     def _redis_sets(self) -> int:
         return max(1, _count(self.values, "redis.master.replicaCount"))
 
-    def _instance(self, server: type[Server], group: Group, first_octet: int, number: int) -> Instance:
+    def _instance(self, server: type[Server], group: InstanceGroup, first_octet: int, number: int) -> Instance:
         """Return an instance; a Redis server's ordinal is that of its set, and the sets share the replicas."""
         name = f"{group.stem}-{number}"
         ordinal = number % self._redis_sets if server.has_sets else number
@@ -126,7 +127,7 @@ class Layout:
         A server with unpacked packages (unpacked.py) needs namespaces and the right Debian release. If one cannot run,
         the others of its optional part are left out too.
         """
-        with_packages = [name for name in components.ALL if unpacked.packages(name)]
+        with_packages = [name for name in components.COMPONENT_CLASSES if unpacked.packages_to_unpack(name)]
         impossible = [name for name in with_packages if not (self.namespaces and unpacked.supports_this_debian(name))]
         impossible_parts = {self._switched_on(name).get("part") for name in impossible}
         return [name for name in with_packages if self._switched_on(name).get("part") in impossible_parts]
@@ -158,7 +159,7 @@ class Layout:
         """Return the names in a component's certificate; none where it speaks no TLS."""
         uses_optional_tls = self.speaks_tls_everywhere and component in TLS_NAMES
         own = (component, *TLS_NAMES[component]) if uses_optional_tls else ()
-        return (*components.ALL[component].certificate, *self.entry(component).get("hosts", ()), *own)
+        return (*components.COMPONENT_CLASSES[component].certificate, *self.entry(component).get("hosts", ()), *own)
 
     def addresses(self, instance: Instance) -> list[str]:
         """Return the addresses in an instance's certificate, with the edge's if clients connect through it."""
@@ -173,7 +174,7 @@ class Layout:
     def uses_edge(self, component: str) -> bool:
         """Return whether a component connects to PostgreSQL, Redis or Vault through the edge."""
         reached = self.entry(component).get("reaches", ())
-        return components.ALL[component].uses_edge or any(place.startswith("edge:") for place in reached)
+        return components.COMPONENT_CLASSES[component].uses_edge or any(place.startswith("edge:") for place in reached)
 
     def port(self, server: type[Server]) -> int:
         """Return the port, or 8443 where no server may bind one below 1024."""
@@ -195,7 +196,7 @@ class Layout:
         return self.instances("edge")
 
 
-def group_of(instance: Instance) -> Group:
+def group_of(instance: Instance) -> InstanceGroup:
     """Return the group of an instance."""
-    groups = components.ALL[instance.component].groups
+    groups = components.COMPONENT_CLASSES[instance.component].groups
     return next(group for group in groups if instance.name.rpartition("-")[0] == group.stem)

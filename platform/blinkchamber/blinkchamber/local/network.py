@@ -32,11 +32,11 @@ from chaosblink.system.state import state_root
 
 TABLE = "bridge chaosblink"
 """Family and name of the nftables table with the rules that drop packets."""
-LOSS = " loss"
+LOSS_COMMENT_SUFFIX = " loss"
 """Ends the comment of the rules that drop only a share of the packets."""
-RANGES = ("198.18.0.0/16", "198.19.192.0/18")
+ADDRESS_RANGES = ("198.18.0.0/16", "198.19.192.0/18")
 """Ranges of the platforms' /24s. The second, unused by kind, serves if something else uses the first."""
-FIRST_HOST = "198.18.0.254"
+FIRST_HOST_ADDRESS = "198.18.0.254"
 """The host's address in the first platform's network."""
 INTERFACE_PREFIX = "blink"
 """Prefix of the host's interfaces into bridges."""
@@ -45,7 +45,7 @@ DEAD_END_ROUTES = ("blackhole", "prohibit", "throw", "unreachable")
 SHORTEST_PREFIX = 8
 """Length of the shortest prefix that counts as a network: VPNs often split their default route in two."""
 
-TRIAL = f"""
+KERNEL_FEATURES_SCRIPT = f"""
 ip link add bridge type bridge
 ip link add leg type veth peer name port
 nft 'add table {TABLE}; add chain {TABLE} cut {{ type filter hook forward priority 0; }}'
@@ -59,19 +59,19 @@ mount --bind /etc/hosts /etc/hosts
 
 def namespaces_possible() -> bool:
     """Return whether this user on this kernel can make a network namespace."""
-    return trial("true") == ""
+    return error_in_scratch_namespace("true") == ""
 
 
-def refusal() -> str:
+def why_no_namespaces() -> str:
     """Return why no platform with namespaces can run here, empty if it can; tried in a temporary namespace."""
-    if why := trial("true"):
+    if why := error_in_scratch_namespace("true"):
         return f"no network namespaces: {why}"
-    if why := trial(TRIAL):
+    if why := error_in_scratch_namespace(KERNEL_FEATURES_SCRIPT):
         return f"network namespaces without links, filters or mounts: {why}"
     return ""
 
 
-def trial(script: str) -> str:
+def error_in_scratch_namespace(script: str) -> str:
     """Return the first error of a script in namespaces of its own; empty when it succeeds."""
     command = ["unshare", "--net", "--mount", "--ipc", "sh", "-ec", script]
     done = subprocess.run(command, env=minimal(), capture_output=True, text=True, check=False)
@@ -88,23 +88,23 @@ def is_in_use(prefix: str) -> bool:
     return _ip("route", "show", "root", f"{prefix}.0/24") != ""
 
 
-def prefixes() -> Iterator[str]:
-    """Yield the prefix of each /24 in those `RANGES` that this machine uses for nothing else.
+def candidate_prefixes() -> Iterator[str]:
+    """Yield the prefix of each /24 in those `ADDRESS_RANGES` that this machine uses for nothing else.
 
     One foreign route rules out a whole range: a proxy's tunnel has a route for one address, but maps web sites to
     all others of that range.
     """
     others = _foreign_networks(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
-    for range_ in map(IPv4Network, RANGES):
+    for range_ in map(IPv4Network, ADDRESS_RANGES):
         if not any(range_.overlaps(other) for other in others):
             yield from (str(subnet).rpartition(".")[0] for subnet in range_.subnets(new_prefix=24))
 
 
-def next_host() -> str:
+def next_host_address() -> str:
     """Return the host's own address in the network of the next platform."""
     with contextlib.suppress(OSError, PlatformError):  # without `ip` there is none yet
-        return next((f"{prefix}.254" for prefix in prefixes() if not is_in_use(prefix)), FIRST_HOST)
-    return FIRST_HOST
+        return next((f"{prefix}.254" for prefix in candidate_prefixes() if not is_in_use(prefix)), FIRST_HOST_ADDRESS)
+    return FIRST_HOST_ADDRESS
 
 
 def _foreign_networks(routes: list[dict[str, Any]]) -> list[IPv4Network]:
@@ -118,7 +118,7 @@ def _foreign_networks(routes: list[dict[str, Any]]) -> list[IPv4Network]:
     return [network for network in networks if network.prefixlen >= SHORTEST_PREFIX]
 
 
-def claim(prefix: str) -> bool:
+def claim_prefix(prefix: str) -> bool:
     """Add the blackhole route for a platform's /24; false if another platform was faster."""
     try:
         _ip("route", "add", "blackhole", f"{prefix}.0/24", "metric", "9999")
@@ -148,7 +148,7 @@ def create(layout: Layout) -> None:
         _ip_batch(*_attach_to_bridge(port), node=bridge)
         _ip_batch("link set lo up", f"address add {instance.address}/24 dev eth0", "link set eth0 up", node=node)
         # The edge binds port 443 without root's rights.
-        _run([*entering(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
+        _run([*nsenter_prefix(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
     _nft(bridge, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}")
 
 
@@ -193,7 +193,7 @@ def name_is_reused(layout: Layout) -> bool:
 
 def existing_namespaces(layout: Layout) -> list[str]:
     """Return the namespaces that exist with the names of a platform's instances."""
-    return [instance.node for instance in layout.instances() if inode(instance.node)]
+    return [instance.node for instance in layout.instances() if namespace_inode(instance.node)]
 
 
 def bridge_namespace(layout: Layout) -> str:
@@ -203,7 +203,7 @@ def bridge_namespace(layout: Layout) -> str:
 
 def has_namespaces(name: str) -> bool:
     """Return whether a platform of this name has namespaces on this machine, wherever its state is."""
-    return inode(f"{name}-fabric") != 0
+    return namespace_inode(f"{name}-fabric") != 0
 
 
 def host_address(layout: Layout) -> str:
@@ -216,12 +216,12 @@ def host_interface(layout: Layout) -> str:
     return INTERFACE_PREFIX + layout.prefix.removeprefix("198.18.").replace(".", "-")
 
 
-def entering(node: str) -> list[str]:
+def nsenter_prefix(node: str) -> list[str]:
     """Return the prefix that makes a command run in a namespace."""
     return ["nsenter", f"--net=/run/netns/{node}"]
 
 
-def inode(node: str) -> int:
+def namespace_inode(node: str) -> int:
     """Return what identifies a namespace in /proc/PID/ns/net; 0 when the namespace is gone."""
     place = Path("/run/netns", node)
     return place.stat().st_ino if place.exists() else 0
@@ -237,7 +237,7 @@ def partition(layout: Layout, instance: Instance, inbound: bool, outbound: bool,
 def lose_packets(layout: Layout, instance: Instance, percent: int) -> None:
     """Drop and count a random share of the frames to and from an instance."""
     drops = [rules.bridge_drop_rule(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
-    _add_rules(layout, drops, instance.name + LOSS)
+    _add_rules(layout, drops, instance.name + LOSS_COMMENT_SUFFIX)
 
 
 def _add_rules(layout: Layout, drops: list[str], comment: str) -> None:
@@ -246,12 +246,12 @@ def _add_rules(layout: Layout, drops: list[str], comment: str) -> None:
 
 def nft(instance: Instance, script: str) -> str:
     """Run nft in an instance's own namespace, and return its output."""
-    return _run([*entering(instance.node), "nft", "-f", "-"], script)
+    return _run([*nsenter_prefix(instance.node), "nft", "-f", "-"], script)
 
 
 def run_shell(instance: Instance, commands: str) -> str:
     """Run shell commands in an instance's own namespace, and return their output."""
-    return _run([*entering(instance.node), "sh"], commands).strip()
+    return _run([*nsenter_prefix(instance.node), "sh"], commands).strip()
 
 
 def routes(instance: Instance) -> str:
@@ -260,7 +260,7 @@ def routes(instance: Instance) -> str:
 
 
 def heal(layout: Layout, instance: Instance, comment_suffix: str = "") -> None:
-    """Remove the rules that `partition` has added for an instance; with the suffix `LOSS`, those of `lose_packets`."""
+    """Remove an instance's rules: those of `partition` or, with `LOSS_COMMENT_SUFFIX`, those of `lose_packets`."""
     prepare_heal(layout, instance, comment_suffix)()
 
 
@@ -272,7 +272,7 @@ def prepare_heal(layout: Layout, instance: Instance, comment_suffix: str = "") -
     return partial(_nft, bridge_namespace(layout), script) if script else lambda: None
 
 
-def dropped(layout: Layout, instance: Instance, comment_suffix: str = "") -> int | None:
+def dropped_packets(layout: Layout, instance: Instance, comment_suffix: str = "") -> int | None:
     """Return how many packets an instance's rules have dropped; None without rules. The suffix is as in `heal`."""
     if not (its_rules := _rules(layout, instance, comment_suffix)):
         return None
@@ -282,14 +282,14 @@ def dropped(layout: Layout, instance: Instance, comment_suffix: str = "") -> int
 def _rules(layout: Layout, instance: Instance, comment_suffix: str) -> list[dict]:
     """Return an instance's rules, which are recognised by their comment."""
     listing = json.loads(
-        _run([*entering(bridge_namespace(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"])
+        _run([*nsenter_prefix(bridge_namespace(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"])
     )
     found = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
     return [rule for rule in found if rule.get("comment") == instance.name + comment_suffix]
 
 
 def _nft(bridge: str, script: str) -> None:
-    _run([*entering(bridge), "nft", "-f", "-"], script)
+    _run([*nsenter_prefix(bridge), "nft", "-f", "-"], script)
 
 
 def _ip_batch(*commands: str, node: str = "") -> None:

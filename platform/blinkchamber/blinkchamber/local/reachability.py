@@ -19,7 +19,7 @@ KERNEL_S = 0.05
 """On a bridge, the kernel answers while the connection is being opened, even if the server is busy or frozen."""
 
 
-def answering(places: list[Instance], within: float = KERNEL_S, source: Instance | None = None) -> list[str]:
+def names_of_answering(places: list[Instance], within: float = KERNEL_S, source: Instance | None = None) -> list[str]:
     """Return the names of the instances that answer a TCP connection within `within` seconds; a refusal counts too.
 
     The connections come from the namespace of `source`, or else from the host, and are all opened at once.

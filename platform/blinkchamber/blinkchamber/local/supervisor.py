@@ -17,7 +17,7 @@ import jinja2
 import psutil
 from supervisor.xmlrpc import Faults, SupervisorTransport
 
-from blinkchamber.local.environment import as_user, enter, environment
+from blinkchamber.local.environment import enter_instance_prefix, start_script_variables, switch_user_prefix
 from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.system.environment import minimal
@@ -26,7 +26,7 @@ from chaosblink.system.processes import started
 from chaosblink.waiting import until, wait_or_fail
 
 
-def configure(layout: Layout, state: Path) -> None:
+def write_supervisor_configuration(layout: Layout, state: Path) -> None:
     """Write supervisord.conf with one program per instance, none of them started.
 
     Each program is a script that execs the instance, because supervisord's syntax cannot express every value. It
@@ -36,8 +36,8 @@ def configure(layout: Layout, state: Path) -> None:
     own_ipc = ["unshare", "--ipc"] if layout.namespaces else []
     (state / "programs").mkdir()
     for instance in layout.instances():
-        variables = [f"{name}={text}" for name, text in environment(layout, state, instance).items()]
-        prefix = [*enter(layout, state, instance), *own_ipc, *as_user(layout, instance)]
+        variables = [f"{name}={text}" for name, text in start_script_variables(layout, state, instance).items()]
+        prefix = [*enter_instance_prefix(layout, state, instance), *own_ipc, *switch_user_prefix(layout, instance)]
         words = [*variables, *_nice_prefix(layout, instance), *prefix, f"{state}/files/{instance.component}/start.sh"]
         program = state / "programs" / instance.name
         program.write_text(f'#!/bin/sh\necho $$ >"$0.pid"\nexec env -i {shlex.join(words)}\n')
@@ -64,9 +64,9 @@ def _nice_prefix(layout: Layout, instance: Instance) -> list[str]:
     return ["nice", "-n", "5"] if layout.entry(instance.component).get("part") in ("monitoring", "backup") else []
 
 
-ALIVE = ("STARTING", "RUNNING", "STOPPING")
+ALIVE_STATES = ("STARTING", "RUNNING", "STOPPING")
 """States of a program that has a process."""
-AUTOGROUP = "-10"
+SESSION_NICE_VALUE = "-10"
 """The nice value of supervisord's session, which gives it the weight of nine sessions.
 
 The kernel shares the CPU among sessions (sched(7)). Each PostgreSQL process has its own, so without this, all other
@@ -94,7 +94,9 @@ class Supervisor:
             raise PlatformError(f"supervisord did not start: {' '.join((done.stderr or done.stdout).split())}")
         until(self.alive, within=10, what="supervisord answers")
         with contextlib.suppress(OSError):  # only root may
-            Path("/proc", (self._state / "supervisord.pid").read_text().strip(), "autogroup").write_text(AUTOGROUP)
+            Path("/proc", (self._state / "supervisord.pid").read_text().strip(), "autogroup").write_text(
+                SESSION_NICE_VALUE
+            )
 
     def alive(self) -> bool:
         """Return whether supervisord answers."""
@@ -121,7 +123,7 @@ class Supervisor:
 
         def gone() -> bool:
             info = self._call("getProcessInfo", name)
-            if info["statename"] not in ALIVE:
+            if info["statename"] not in ALIVE_STATES:
                 return True
             may_have_lost_signal = info["start"] >= young_since and time.monotonic() - stopped_at > 0.5
             if info["pid"] and may_have_lost_signal:
@@ -135,7 +137,7 @@ class Supervisor:
         """Return the pid of the program's main process, 0 while it is down."""
         info = self._call("getProcessInfo", name)
         # In other states, such as BACKOFF and EXITED, supervisord may still report the pid of a dead process.
-        return int(info["pid"]) if info["statename"] in ALIVE else 0
+        return int(info["pid"]) if info["statename"] in ALIVE_STATES else 0
 
     def statename(self, name: str) -> str:
         """Return supervisord's word for the program: RUNNING, STOPPED, BACKOFF, FATAL, ..."""

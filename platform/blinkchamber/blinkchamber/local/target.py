@@ -22,10 +22,10 @@ from typing import IO, Any
 
 import psutil
 
-from blinkchamber.chart.chart_names import WHOLE_NODE
+from blinkchamber.chart.chart_names import NODE_FAULT_PREFIX
 from blinkchamber.chart_target import ChartTarget
 from blinkchamber.local import network, reachability
-from blinkchamber.local.environment import enter, environment
+from blinkchamber.local.environment import enter_instance_prefix, start_script_variables
 from blinkchamber.local.layout import Layout
 from blinkchamber.local.supervisor import Supervisor
 from chaosblink.components.tls import TRUSTED_CA
@@ -37,16 +37,16 @@ from chaosblink.system.holder import holder_of
 from chaosblink.system.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
-STOPS_WITHIN = 30.0
+STOPS_WITHIN_S = 30.0
 """Seconds: supervisord kills after 10 s, and needs a second request for a program that it is about to restart."""
 
 
-def state_of(name: str) -> Path:
+def platform_state_folder(name: str) -> Path:
     """Return the folder of one platform's state."""
     return state_root() / name
 
 
-def standing() -> list[str]:
+def local_platform_names() -> list[str]:
     """Return the sorted names of the local platforms; none if this user may not read their folder."""
     try:
         return sorted(record.parent.name for record in state_root().glob("*/platform.json"))
@@ -64,7 +64,7 @@ def write_record(state: Path, layout: Layout, phase: str) -> None:
 
 def read_record(name: str) -> tuple[Layout, str]:
     """Return layout and phase of a platform; PlatformError if there is none or it is another user's."""
-    state = state_of(name)
+    state = platform_state_folder(name)
     try:
         record = json.loads((state / "platform.json").read_text())
         text_files.check_format(record, state / "platform.json")
@@ -73,26 +73,26 @@ def read_record(name: str) -> tuple[Layout, str]:
         hint = "root has one: use sudo" if root_has_one else f"bring one up with `chaosblink up --name {name}`"
         raise PlatformError(f"no platform {name!r} here: {hint}") from None
     except PermissionError:
-        raise _of_another_user(state) from None
+        raise _another_users_error(state) from None
     return Layout(record["name"], record["values"], record["prefix"], record["namespaces"]), record["phase"]
 
 
-def own_state(name: str) -> Path:
+def changeable_state_folder(name: str) -> Path:
     """Return the folder of a platform that this user may change now; PlatformError says why there is none."""
     read_record(name)  # raises if there is no such platform
-    state = state_of(name)
+    state = platform_state_folder(name)
     if os.geteuid() not in (0, state.stat().st_uid):
-        raise _of_another_user(state)
+        raise _another_users_error(state)
     refuse_while_coming_up(state)
     return state
 
 
-def _of_another_user(state: Path) -> PlatformError:
+def _another_users_error(state: Path) -> PlatformError:
     return PlatformError(f"platform {state.name!r} in {state} is another user's: use sudo")
 
 
 @contextlib.contextmanager
-def coming_up(state: Path) -> Iterator[None]:
+def lock_while_coming_up(state: Path) -> Iterator[None]:
     """Lock the platform while this process brings it up; the kernel frees the lock if the process dies."""
     with (state / "coming-up").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -141,7 +141,7 @@ class LocalTarget(ChartTarget):
         self.name = name
         self.options = "" if name == DEFAULT_NAME else f"--name {name}"  # what selects it on a command line
         self.settings: dict[str, Any] = self.layout.values
-        self.state = own_state(name)
+        self.state = changeable_state_folder(name)
         self.supervisor = Supervisor(self.state)
         os.environ[TRUSTED_CA] = str(self.ca_file) if self.layout.speaks_tls_everywhere else ""
 
@@ -178,7 +178,7 @@ class LocalTarget(ChartTarget):
             self.supervisor.stop(instance.name)
             return self.supervisor.statename(instance.name) in ("STOPPED", "FATAL")
 
-        until(stopped, within=STOPS_WITHIN, what=f"{instance.name} is stopped", every=0.05)
+        until(stopped, within=STOPS_WITHIN_S, what=f"{instance.name} is stopped", every=0.05)
 
     def start(self, instance: Instance) -> None:
         self.supervisor.start(instance.name)
@@ -222,12 +222,12 @@ class LocalTarget(ChartTarget):
 
         Vault's program finds its server there (VAULT_ADDR, BAO_ADDR and the CA).
         """
-        variables = environment(self.layout, self.state, instance)
+        variables = start_script_variables(self.layout, self.state, instance)
         if instance.component == "vault":
             for prefix in ("VAULT", "BAO"):
                 variables[f"{prefix}_ADDR"] = f"https://{instance.address}:8200"
                 variables[f"{prefix}_CACERT"] = str(self.ca_file)
-        return [*enter(self.layout, self.state, instance), *command], variables
+        return [*enter_instance_prefix(self.layout, self.state, instance), *command], variables
 
     def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         """Drop an instance's packets in these directions; without `clients`, not those of the test clients."""
@@ -262,20 +262,20 @@ class LocalTarget(ChartTarget):
 
     def dropped(self, instance: Instance) -> int | None:
         """Return how many packets `isolate` has dropped; None if the instance is not isolated."""
-        return network.dropped(self.layout, instance) if self.layout.namespaces else None
+        return network.dropped_packets(self.layout, instance) if self.layout.namespaces else None
 
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the other instances that answer this one."""
         others = [each for each in self.instances() if each.node != instance.node]
-        return reachability.answering(others, source=instance) if self.layout.namespaces else []
+        return reachability.names_of_answering(others, source=instance) if self.layout.namespaces else []
 
     def hears_clients(self, instance: Instance, within: float) -> bool:
         """Return whether it answers the host. No forwarder is between them, so the answer is its own."""
-        return bool(reachability.answering([instance], within))
+        return bool(reachability.names_of_answering([instance], within))
 
     def cannot(self, fault: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
-        if fault.startswith(WHOLE_NODE):
+        if fault.startswith(NODE_FAULT_PREFIX):
             return "a local platform has no nodes of several servers; use a kind cluster"
         if fault == "isolate" and not self.layout.namespaces:
             return "this platform runs on loopback addresses and cannot be partitioned; `chaosblink doctor` says why"
@@ -296,13 +296,13 @@ def processes_of(layout: Layout, state: Path, instances: list[Instance]) -> set[
     Every server works below its instance's folder, so this also finds children that outlived their parent.
     """
     if layout.namespaces:
-        wanted = {f"net:[{network.inode(instance.node)}]" for instance in instances}
-        return {pid for pid in psutil.pids() if _link(pid, "ns/net") in wanted}
+        wanted = {f"net:[{network.namespace_inode(instance.node)}]" for instance in instances}
+        return {pid for pid in psutil.pids() if _read_proc_link(pid, "ns/net") in wanted}
     homes = tuple(f"{state}/instances/{instance.name}/" for instance in instances)
-    return {pid for pid in psutil.pids() if f"{_link(pid, 'cwd')}/".startswith(homes)}
+    return {pid for pid in psutil.pids() if f"{_read_proc_link(pid, 'cwd')}/".startswith(homes)}
 
 
-def _link(pid: int, name: str) -> str:
+def _read_proc_link(pid: int, name: str) -> str:
     try:
         return str(Path(f"/proc/{pid}", name).readlink())
     except OSError:

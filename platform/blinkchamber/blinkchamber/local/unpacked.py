@@ -20,11 +20,11 @@ from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import for_tools
 
-FIRST_ID = 65000
+FIRST_RESERVED_UID = 65000
 """Debian's policy (9.2.2) reserves the ids from here on, so that no package and no user has them."""
-WITHIN_S = 300.0
+APT_TIMEOUT_S = 300.0
 """Seconds for one call of apt-get or dpkg: thirty times what 60 packages need."""
-LAY_OVER = (
+MOUNT_OVERLAYS_SCRIPT = (
     'cd "$0/packages"; mount -t overlay -o lowerdir=usr:/usr packages /usr; '
     'mount -t overlay -o lowerdir=etc:/etc packages /etc; cd "$OLDPWD"; '
 )
@@ -32,7 +32,7 @@ LAY_OVER = (
 
 
 @cache
-def packages(component: str) -> tuple[str, ...]:
+def packages_to_unpack(component: str) -> tuple[str, ...]:
     """Return the packages of a component that are unpacked; empty where all of its packages are installed."""
     return _header_words("Debian packages, unpacked", component)
 
@@ -52,19 +52,19 @@ def _header_words(title: str, component: str) -> tuple[str, ...]:
     return tuple(word for line in re.findall(rf"^# {title}: (.*)", text, re.MULTILINE) for word in line.split())
 
 
-def provide(components: Iterable[str], root: Path, progress: Callable[[str], None]) -> Path:
+def ensure_unpacked(components: Iterable[str], root: Path, progress: Callable[[str], None]) -> Path:
     """Return the folder below `root` with these components' unpacked packages and their missing dependencies.
 
     An existing one is reused, unless this machine or the packages' versions have changed since.
     """
     components = sorted(components)
-    wanted = [package for component in components for package in packages(component)]
+    wanted = [package for component in components for package in packages_to_unpack(component)]
     users = [user for component in components for user in _header_words("Users", component)]
     try:
-        lacking = _lacking(wanted)
+        lacking = _packages_to_download(wanted)
     except PlatformError:  # the lists of packages are missing or too old
         _run("apt-get", "update")
-        lacking = _lacking(wanted)
+        lacking = _packages_to_download(wanted)
     # The folder's name is a hash of everything that goes into it.
     accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
     key = hashlib.sha256("\n".join([*lacking, *users, *accounts]).encode()).hexdigest()[:12]
@@ -84,7 +84,7 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
     return destination
 
 
-def _lacking(wanted: list[str]) -> list[str]:
+def _packages_to_download(wanted: list[str]) -> list[str]:
     """Return `name version` of each wanted package and of each dependency that this machine lacks."""
     command = ["apt-get", "--simulate", "--no-install-recommends", "--reinstall", "install", *wanted]
     simulated = re.findall(r"^Conf (\S+) \((\S+)", _run(*command), re.MULTILINE)  # Conf postfix (3.7.11-0 ...
@@ -109,7 +109,7 @@ def _add_users(users: list[str], etc: Path) -> None:
     """Write this machine's users and groups, and add those of `users` that it lacks, each with its own group."""
     groups = Path("/etc/group").read_text()
     accounts = Path("/etc/passwd").read_text()
-    for number, user in enumerate(dict.fromkeys(users), FIRST_ID):
+    for number, user in enumerate(dict.fromkeys(users), FIRST_RESERVED_UID):
         if not re.search(rf"^{user}:", groups, re.MULTILINE):
             groups += f"{user}:x:{number}:\n"
         if not re.search(rf"^{user}:", accounts, re.MULTILINE):
@@ -122,10 +122,10 @@ def _run(*command: str, cwd: Path | None = None) -> str:
     """Return what a command printed; PlatformError with its last line when it fails."""
     try:
         done = subprocess.run(
-            command, cwd=cwd, env=for_tools(), capture_output=True, text=True, check=False, timeout=WITHIN_S
+            command, cwd=cwd, env=for_tools(), capture_output=True, text=True, check=False, timeout=APT_TIMEOUT_S
         )
     except subprocess.TimeoutExpired:
-        raise PlatformError(f"{command[0]} did not end within {WITHIN_S:g} s") from None
+        raise PlatformError(f"{command[0]} did not end within {APT_TIMEOUT_S:g} s") from None
     if done.returncode:
         why = (done.stderr.strip() or "no reason given").splitlines()[-1]
         raise PlatformError(f"packages cannot be unpacked: {command[0]}: {why}")

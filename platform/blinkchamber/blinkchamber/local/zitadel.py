@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart import zitadel_clients, zitadel_program
-from blinkchamber.components.identity import runs_program
-from blinkchamber.local.environment import run_as
+from blinkchamber.components.identity import runs_real_zitadel
+from blinkchamber.local.environment import system_user_of
 from blinkchamber.local.target import LocalTarget
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import minimal
@@ -24,7 +24,7 @@ from chaosblink.system.state import write_private
 
 def program(values: dict[str, Any], namespaces: bool, progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program that the values name, None for the stand-in; PlatformError if it cannot run here."""
-    if runs_program(values) and not namespaces:
+    if runs_real_zitadel(values) and not namespaces:
         raise PlatformError(
             "ZITADEL listens on every address, so its nodes need network namespaces: run as root without "
             "`--network loopback`, or leave out zitadel.program"
@@ -44,7 +44,7 @@ def set_up(target: LocalTarget) -> None:
     tokens[0].unlink()
     request = zitadel_clients.request_fields(target.settings, target.secret, target.secret("zitadel-admin-token"))
     request |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
-    command = [sys.executable, "-m", zitadel_clients.MODULE]
+    command = [sys.executable, "-m", zitadel_clients.SET_UP_MODULE]
     done = subprocess.run(
         command, input=json.dumps(request), env=minimal(), capture_output=True, text=True, check=False
     )
@@ -62,5 +62,5 @@ def _hand_out(target: LocalTarget, name: str, text: str) -> None:
         if name in target.layout.secrets(instance):
             file = target.state / "instances" / instance.name / "secrets" / name
             write_private(file, text.encode())
-            if user := run_as(instance):
+            if user := system_user_of(instance):
                 shutil.chown(file, user)

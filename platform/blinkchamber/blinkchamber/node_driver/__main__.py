@@ -15,10 +15,10 @@ from pathlib import Path
 
 import filelock
 
-from blinkchamber.chart.chart_names import cluster_of
-from blinkchamber.cluster.release_suite import guard
+from blinkchamber.chart.chart_names import kind_cluster_name
+from blinkchamber.cluster.release_suite import require_chaos_allowed
 from blinkchamber.node_driver.guardian import arm
-from blinkchamber.node_driver.nodes import Machine, Nodes, alone, open_nodes
+from blinkchamber.node_driver.nodes import NodeRecord, Nodes, driver_lock, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.injection.agent.server import RunsToken, application, serve
 from chaosblink.injection.guardian import Guardian
@@ -35,8 +35,11 @@ def main() -> int:
     """Return the exit code: 0 once its run has ended and everything is undone, 2 if it cannot serve."""
     context = sys.argv[1]
     try:
-        nodes = open_nodes(cluster_of(context))
-        with alone(nodes.name), tempfile.TemporaryDirectory() as tls:  # `alone`: one driver for each cluster
+        nodes = open_nodes(kind_cluster_name(context))
+        with (
+            driver_lock(nodes.name),
+            tempfile.TemporaryDirectory() as tls,
+        ):  # `driver_lock`: one driver for each cluster
             asyncio.run(_serve(nodes, api_for_context(context), Path(tls)))
     except filelock.Timeout:
         print(f"another run breaks nodes of {context} from this machine; wait for it to end", file=sys.stderr)
@@ -54,9 +57,9 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
     suite_nodes, _ = reserved_and_other_nodes(api)  # the run itself is on these, so they are never victims
     admission = Admission(nodes, frozenset(suite_nodes))
 
-    def admit(asked: dict[str, object]) -> Machine:
+    def admit(asked: dict[str, object]) -> NodeRecord:
         """Return the node that a request names, if it may be a victim and the cluster still allows chaos."""
-        guard(api)
+        require_chaos_allowed(api)
         return admission.machine(asked)
 
     guardian = Guardian(nodes.state, lambda: nodes)

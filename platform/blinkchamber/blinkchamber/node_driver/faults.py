@@ -17,7 +17,8 @@ from typing import Any
 import psutil
 
 from blinkchamber.chart.chart_names import KIND_PREFIX
-from blinkchamber.cluster.release import Release, overridden
+from blinkchamber.chart.chart_values import apply_overrides
+from blinkchamber.cluster.release import Release
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.nodes import Nodes
 from chaosblink.faults import Driver, create_from_class
@@ -27,13 +28,13 @@ from chaosblink.platforms import Instance
 from chaosblink.system import processes
 from chaosblink.waiting import until
 
-DEATH_S, STATE_S = 10.0, 10.0
+DEATH_WITHIN_S, STATE_WITHIN_S = 10.0, 10.0
 """Seconds until a killed node's first process is gone, and until the engine reports the requested state."""
-FREEZES_S = 40.0
+FREEZES_WITHIN_S = 40.0
 """Time for four attempts. With cgroup v1, freezing is unreliable while processes keep starting: runc gives up after 9 s
 (measured), and its authors advise a retry."""
 
-LASTING_S = 30.0
+LONG_LIVED_S = 30.0
 """A process that has lived this long belongs to a server, not to a probe."""
 
 
@@ -41,10 +42,10 @@ class HostDriver(Driver):
     """The driver on a kind cluster's host, for its nodes and its release."""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:  # noqa: ARG002
-        return of_node(name, self.target, arguments)
+        return make_host_fault(name, self.target, arguments)
 
 
-def of_node(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
+def make_host_fault(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
     """Return the node fault of that name; FaultError for an unknown name or argument."""
     if name == UPGRADE:
         return create_from_class(name, UpgradeRelease, target, arguments)
@@ -96,12 +97,12 @@ class KillNode:
         with processes.held(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if victim.pid not in handles:
                 raise FaultError(f"kill: {victim.instance} ended before it was killed")
-            watching = watcher.submit(processes.ends, handles, DEATH_S)
+            watching = watcher.submit(processes.ends, handles, DEATH_WITHIN_S)
             self._target.engine.kill(victim.instance)
             ended_at = watching.result()
         if victim.pid not in ended_at:
             raise FaultError(f"kill: the first process of {victim.instance} is still there")
-        until(lambda: not self._target.container(instance).runs, STATE_S, f"{victim.instance} is down")
+        until(lambda: not self._target.container(instance).runs, STATE_WITHIN_S, f"{victim.instance} is down")
         return {
             **victim.life,
             "first_gone_at": min(ended_at.values()),
@@ -112,7 +113,7 @@ class KillNode:
 
 def _is_long_lived(pid: int) -> bool:
     try:
-        return time.time() - psutil.Process(pid).create_time() > LASTING_S
+        return time.time() - psutil.Process(pid).create_time() > LONG_LIVED_S
     except psutil.NoSuchProcess:
         return False
 
@@ -131,7 +132,7 @@ class PauseNode:
         asked = time.monotonic_ns()
         (victim,) = victims
         (instance,) = instances_of(self._target, victims)
-        until(lambda: self._freeze(instance), FREEZES_S, f"{victim.instance} is frozen")
+        until(lambda: self._freeze(instance), FREEZES_WITHIN_S, f"{victim.instance} is frozen")
         proof = {**victim.life, "frozen_at": time.monotonic_ns()}
         return Effect("pause", victims, asked, {"asked": asked, "victims": [proof]})
 
@@ -179,7 +180,7 @@ class UpgradeRelease:
             )
         asked = time.monotonic_ns()
         settings = tuple(f"{key}={value}" for key, value in self._values.items())
-        self._release.upgrade(overridden({}, settings))
+        self._release.upgrade(apply_overrides({}, settings))
         proof = {"instance": victim.instance, "before": victim.pid, "revision": self._release.revision()}
         return Effect(UPGRADE, victims, asked, {"victims": [proof]})
 

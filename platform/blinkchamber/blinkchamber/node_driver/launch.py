@@ -14,8 +14,15 @@ from collections.abc import Callable, Iterator
 
 import filelock
 
-from blinkchamber.chart.chart_names import cluster_of, is_kind
-from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
+from blinkchamber.chart.chart_names import is_kind_context, kind_cluster_name
+from blinkchamber.node_driver.nodes import (
+    ContainerEngine,
+    driver_lock,
+    engine_of_cluster,
+    node_faults_folder,
+    node_faults_folder_name,
+    open_nodes,
+)
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT
@@ -23,54 +30,57 @@ from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.state import state_root
 from chaosblink.waiting import Timeout, until
 
-READY_S = 60.0
+READY_WITHIN_S = 60.0
 """Long enough to undo the faults of an earlier run first."""
-UNDOING_S = 90.0
+UNDO_WITHIN_S = 90.0
 """Seconds that the driver gets to undo its faults when it is stopped."""
 
 
 @contextlib.contextmanager
-def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
+def running_node_driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
     """Run a driver for the duration of the block and yield its address for pods; empty if there is none.
 
     All its faults are undone before the block ends. PlatformError if the driver is needed but does not start.
     """
-    if not is_kind(context):
+    if not is_kind_context(context):
         yield ""
         return
     try:
-        engine = of_cluster(cluster_of(context))
-        address = _address(engine)
+        engine = engine_of_cluster(kind_cluster_name(context))
+        address = _host_address(engine)
     except PlatformError as error:
         progress(f"whole nodes cannot be broken: {error}")
         yield ""
         return
     _check_port(address)
-    log = state_of(engine.cluster) / "driver.log"
+    log = node_faults_folder(engine.cluster) / "driver.log"
     command = [sys.executable, "-P", "-m", "blinkchamber.node_driver", context]
     serving = ChildProcess("node driver", command, log)
     try:
         _until_ready(serving, address)
         yield address
     finally:
-        serving.stop(UNDOING_S)
+        serving.stop(UNDO_WITHIN_S)
 
 
-def undo_left(context: str) -> list[str]:
+def undo_leftover_node_faults(context: str) -> list[str]:
     """Undo the faults of a killed driver on this machine, without the cluster's API; return one line each.
 
     PlatformError if something remains or a driver is running.
     """
-    if not is_kind(context) or not (state_root() / state_name(cluster_of(context))).exists():
+    if (
+        not is_kind_context(context)
+        or not (state_root() / node_faults_folder_name(kind_cluster_name(context))).exists()
+    ):
         return []
     try:
-        with alone(cluster_of(context)):  # the lock that a running driver holds
-            return undo_all(open_nodes(cluster_of(context)))
+        with driver_lock(kind_cluster_name(context)):  # the lock that a running driver holds
+            return undo_all(open_nodes(kind_cluster_name(context)))
     except filelock.Timeout:
         raise PlatformError(f"a run breaks nodes of {context} from this machine; end it first") from None
 
 
-def _address(engine: Engine) -> str:
+def _host_address(engine: ContainerEngine) -> str:
     """Return this machine's address on the network of the nodes; PlatformError if it has none."""
     if variant := engine.unreachable_variant():
         raise PlatformError(f"pods cannot reach this machine with {variant}; use Docker Engine as a service of Linux")
@@ -101,7 +111,7 @@ def _until_ready(serving: ChildProcess, address: str) -> None:
             return True
 
     try:
-        until(lambda: serving.ended or listens(), READY_S, f"the node driver listens on {address}", every=0.2)
+        until(lambda: serving.ended or listens(), READY_WITHIN_S, f"the node driver listens on {address}", every=0.2)
     except Timeout as timeout:
         raise PlatformError(f"{timeout}; see {serving.log}") from None
     serving.check()  # raises if it has ended

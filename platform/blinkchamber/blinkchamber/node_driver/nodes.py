@@ -1,8 +1,8 @@
 """The nodes of a kind cluster as targets of faults, controlled with their container engine's command line.
 
 The node driver, a process on a kind cluster's host, uses this to break whole nodes for a run. Each node is a
-container of Docker or Podman (`Engine`). `Nodes` presents them like servers, so that BlinkChaos's usual faults work
-on them. Its method `subject` returns a node as it was recorded before the fault.
+container of Docker or Podman (`ContainerEngine`). `Nodes` presents them like servers, so that BlinkChaos's usual faults
+work on them. Its method `subject` returns a node as it was recorded before the fault.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ from chaosblink.system.state import state_root
 
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
 CONTROL_PLANE = "control-plane"
-KUBELET = 10250
+KUBELET_PORT = 10250
 """The kubelet's port, at which a node is asked to prove a partition."""
-ANSWER_S = 60.0
+ENGINE_TIMEOUT_S = 60.0
 """Starting a node takes the longest: some seconds on a busy machine."""
 
 
 @dataclass(frozen=True, slots=True)
-class Container:
+class NodeContainer:
     """A node as the engine reports it; `pid` is 0 and `address` empty if it is not running."""
 
     name: str
@@ -54,7 +54,7 @@ class Container:
         return self.pid > 0 and self.status in ("running", "paused")
 
 
-class Engine:
+class ContainerEngine:
     """The nodes of one kind cluster. PlatformError if the engine is missing or fails."""
 
     def __init__(self, cluster: str, program: str, environment: Mapping[str, str]) -> None:
@@ -62,13 +62,13 @@ class Engine:
         self.program = program
         self._environment = {**os.environ, **environment}
 
-    def nodes(self) -> list[Container]:
+    def nodes(self) -> list[NodeContainer]:
         """Return every node of the cluster, running or not, in order of name."""
         ids = self._run("ps", "--all", "--quiet", "--no-trunc", "--filter", f"label={CLUSTER_LABEL}={self.cluster}")
         if not ids.split():
             return []
         inspected = json.loads(self._run("inspect", "--type", "container", *ids.split()))
-        return sorted((_container(one) for one in inspected), key=lambda node: node.name)
+        return sorted((_parse_container(one) for one in inspected), key=lambda node: node.name)
 
     def gateway(self) -> str:
         """Return the host's address on the network of the nodes; empty while none of them runs."""
@@ -110,26 +110,26 @@ class Engine:
         command = [self.program, *arguments]
         try:
             done = subprocess.run(
-                command, capture_output=True, text=True, check=False, timeout=ANSWER_S, env=self._environment
+                command, capture_output=True, text=True, check=False, timeout=ENGINE_TIMEOUT_S, env=self._environment
             )
         except FileNotFoundError:
             raise PlatformError(f"{self.program} is not installed here") from None
         except subprocess.TimeoutExpired:
-            raise PlatformError(f"{self.program} {arguments[0]} did not end within {ANSWER_S:g} s") from None
+            raise PlatformError(f"{self.program} {arguments[0]} did not end within {ENGINE_TIMEOUT_S:g} s") from None
         if done.returncode:
             raise PlatformError(f"{self.program} {arguments[0]} refused: {' '.join(done.stderr.split())[:300]}")
         return done.stdout
 
 
-def of_cluster(cluster: str) -> Engine:
+def engine_of_cluster(cluster: str) -> ContainerEngine:
     """Return the engine that runs the nodes of a kind cluster; PlatformError if there is none here."""
     cache = kind_cache()
     has_own_podman = (cache / "nodes" / cluster).is_dir()  # our scripts have run Podman with a store in this cache
     if has_own_podman:
         files = {"CONTAINERS_CONF": cache / "containers.conf", "CONTAINERS_STORAGE_CONF": cache / "storage.conf"}
-        engines = [Engine(cluster, "podman", {name: str(file) for name, file in files.items()})]
+        engines = [ContainerEngine(cluster, "podman", {name: str(file) for name, file in files.items()})]
     else:
-        engines = [Engine(cluster, program, {}) for program in ("docker", "podman")]
+        engines = [ContainerEngine(cluster, program, {}) for program in ("docker", "podman")]
     refused = []
     for engine in engines:
         try:
@@ -141,14 +141,14 @@ def of_cluster(cluster: str) -> Engine:
     raise PlatformError(f"no container engine of this machine has nodes of the kind cluster {cluster}{why}")
 
 
-def _container(inspected: dict[str, Any]) -> Container:
+def _parse_container(inspected: dict[str, Any]) -> NodeContainer:
     """Return a node from the output of `inspect`."""
     labels = inspected["Config"]["Labels"]
     state = inspected["State"]
     networks: dict[str, dict[str, Any]] = inspected["NetworkSettings"]["Networks"]
     network = next(iter(networks), "")
     settings = networks.get(network, {})
-    return Container(
+    return NodeContainer(
         name=inspected["Name"].removeprefix("/"),
         id=inspected["Id"],
         role=labels.get(ROLE_LABEL, ""),
@@ -162,7 +162,7 @@ def _container(inspected: dict[str, Any]) -> Container:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Machine(Subject):
+class NodeRecord(Subject):
     """A whole node of a kind cluster, with its old address, which it needs when it restarts."""
 
     component: str = "node"
@@ -171,7 +171,7 @@ class Machine(Subject):
     address: str
 
 
-class Uplink(Partition):
+class UplinkPartition(Partition):
     """Isolates whole nodes at their own interface, which also carries their pods' packets to other nodes."""
 
     INTERFACE = "eth0"
@@ -186,17 +186,17 @@ class Uplink(Partition):
         replace_table(network, [rules.uplink_partition_table(rules.directions(inbound, outbound), self.INTERFACE)])
 
 
-class Nodes(Subjects[Machine]):
+class Nodes(Subjects[NodeRecord]):
     """The nodes that were registered with their driver."""
 
     kind = "nodes"
 
-    def __init__(self, engine: Engine, state: Path, uplink: Partition) -> None:
-        super().__init__(engine.cluster, state, Machine)
+    def __init__(self, engine: ContainerEngine, state: Path, uplink: Partition) -> None:
+        super().__init__(engine.cluster, state, NodeRecord)
         self.engine = engine
         self._uplink = uplink
 
-    def container(self, instance: Instance) -> Container:
+    def container(self, instance: Instance) -> NodeContainer:
         """Return a node's current state; PlatformError if the engine has none with that name and id."""
         machine = self.subject(instance)
         for node in self.engine.nodes():
@@ -239,7 +239,7 @@ class Nodes(Subjects[Machine]):
         """Return the other nodes that answer this one."""
         name = self.subject(instance).name
         others = [each for each in self.engine.nodes() if each.address and each.name != name]
-        return self._uplink.reached(self._pid(instance), {each.name: (each.address, KUBELET) for each in others})
+        return self._uplink.reached(self._pid(instance), {each.name: (each.address, KUBELET_PORT) for each in others})
 
     def start(self, instance: Instance) -> None:
         """Start the node at its old address; no error if it is running."""
@@ -254,23 +254,23 @@ class Nodes(Subjects[Machine]):
         return node.pid
 
 
-def state_name(cluster: str) -> str:
+def node_faults_folder_name(cluster: str) -> str:
     """Return a kind cluster's directory for node faults, below the state's root."""
     return f"nodes-{cluster}"
 
 
-def state_of(cluster: str) -> Path:
+def node_faults_folder(cluster: str) -> Path:
     """Return the journal directory of a kind cluster's node faults on its host; create it if missing."""
-    state = state_root() / state_name(cluster)
+    state = state_root() / node_faults_folder_name(cluster)
     state.mkdir(mode=0o700, parents=True, exist_ok=True)
     return state
 
 
-def alone(cluster: str) -> filelock.BaseFileLock:
+def driver_lock(cluster: str) -> filelock.BaseFileLock:
     """Return the lock of a running driver; filelock.Timeout at once if another driver holds it."""
-    return filelock.FileLock(state_of(cluster) / "driver.lock", timeout=0)
+    return filelock.FileLock(node_faults_folder(cluster) / "driver.lock", timeout=0)
 
 
 def open_nodes(cluster: str) -> Nodes:
     """Return the nodes of a kind cluster on this machine; PlatformError if no engine here has them."""
-    return Nodes(of_cluster(cluster), state_of(cluster), Uplink())
+    return Nodes(engine_of_cluster(cluster), node_faults_folder(cluster), UplinkPartition())

@@ -14,7 +14,7 @@ from typing import Any
 from blinkchamber.chart import chart_names
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.faults import UpgradeRelease, release_on
-from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Machine, Nodes
+from blinkchamber.node_driver.nodes import CONTROL_PLANE, NodeContainer, NodeRecord, Nodes
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
@@ -28,7 +28,7 @@ class Admission:
         self._nodes = nodes
         self._suite_nodes = suite_nodes
 
-    def machine(self, asked: dict[str, Any]) -> Machine:
+    def machine(self, asked: dict[str, Any]) -> NodeRecord:
         """Return the node called `name` (with `uid`, if given), or the one with a `role`; FaultError otherwise."""
         matching = [node for node in self._nodes.engine.nodes() if _matches(node, asked)]
         if len(matching) != 1:
@@ -41,10 +41,10 @@ class Admission:
             raise FaultError(f"{node.name} hosts the suite (chaosblink.io/suite=true) and is never a victim")
         if not node.runs:
             raise FaultError(f"{node.name} is already down: there is nothing to break")
-        return Machine(name=node.name, uid=node.id, role=node.role, network=node.network, address=node.address)
+        return NodeRecord(name=node.name, uid=node.id, role=node.role, network=node.network, address=node.address)
 
 
-def _matches(node: Container, asked: dict[str, Any]) -> bool:
+def _matches(node: NodeContainer, asked: dict[str, Any]) -> bool:
     if "name" not in asked:
         return asked.get("role") == node.role == CONTROL_PLANE
     return bool(node.name == asked["name"] and asked.get("uid", node.id) == node.id)

@@ -23,9 +23,9 @@ from pathlib import Path
 from kubernetes.config import kube_config
 
 from blinkchamber.chart.chart_names import KIND_PREFIX, kind_cache
-from blinkchamber.cluster.target import state_of
+from blinkchamber.cluster.target import cluster_state_folder
 from blinkchamber.lifecycle import cluster_life
-from blinkchamber.own_chart.images import Images, script
+from blinkchamber.own_chart.images import Images, run_kind_script
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import CONTEXT_VARIABLE, TARGET_VARIABLE
 from chaosblink.platforms.kubernetes import names
@@ -65,7 +65,7 @@ class KindCluster:
 
     def kubectl(self, *words: str) -> str:
         """Run kubectl on this cluster and return its output; PlatformError if it fails."""
-        if not (program := shutil.which("kubectl", path=with_tools(os.environ.get("PATH", "")))):
+        if not (program := shutil.which("kubectl", path=path_with_tools(os.environ.get("PATH", "")))):
             raise PlatformError("kubectl is missing: put it on PATH (kubernetes.io/docs/tasks/tools)")
         command = [program, f"--context={self.context}", *words]
         done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, errors="replace", check=False)
@@ -74,32 +74,34 @@ class KindCluster:
         return done.stdout
 
 
-def with_tools(path: str) -> str:
+def path_with_tools(path: str) -> str:
     """Return a PATH that begins with the folder of our downloads of kubectl and Helm."""
     return f"{kind_cache() / 'bin'}{os.pathsep}{path}"
 
 
 def fetch_helm() -> None:
     """Fetch the pinned Helm if there is none."""
-    if not shutil.which("helm", path=with_tools(os.environ.get("PATH", ""))):
-        script("Helm cannot be fetched", "../platform/kind/tools.sh", "helm")
+    if not shutil.which("helm", path=path_with_tools(os.environ.get("PATH", ""))):
+        run_kind_script("Helm cannot be fetched", "../platform/kind/tools.sh", "helm")
 
 
 @contextmanager
-def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progress) -> Iterator[KindCluster]:
+def new_cluster(prefix: str, nodes: int, images: Images, keep: bool, progress: Progress) -> Iterator[KindCluster]:
     """Create a cluster with so many nodes in all, and remove it however the block ends, unless `keep`.
 
     Its name is random, so that no other cluster can be removed by mistake.
     """
     name = f"{prefix}-{secrets.token_hex(3)}"
-    cluster = KindCluster(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
+    cluster = KindCluster(name, cluster_state_folder(f"{KIND_PREFIX}{name}"), is_new=True)
     cluster.folder.mkdir(mode=0o700, parents=True)
     size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)]
-    with _selected(cluster):
+    with _selecting(cluster):
         try:
             progress(f"creating the cluster {name} with {counted(nodes, 'node')}")
             image_options = [word for recipe in images.recipes.values() for word in ("--image", recipe)]
-            script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *image_options)
+            run_kind_script(
+                "the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *image_options
+            )
             _add_suite(cluster, images)
             yield cluster
         finally:
@@ -108,12 +110,12 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
 
 
 @contextmanager
-def existing(name: str, images: Images) -> Iterator[KindCluster]:
+def borrowed_cluster(name: str, images: Images) -> Iterator[KindCluster]:
     """Use a kind cluster of the user's kubeconfig, and leave it there."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-kind-") as folder:
         cluster = KindCluster(name, Path(folder), is_new=False)
         write_private(cluster.kubeconfig, cluster.kubectl("config", "view", "--minify", "--flatten").encode())
-        with _selected(cluster):
+        with _selecting(cluster):
             _add_suite(cluster, images)
             yield cluster
 
@@ -146,21 +148,21 @@ def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> Non
 
 
 @contextmanager
-def _selected(cluster: KindCluster) -> Iterator[None]:
+def _selecting(cluster: KindCluster) -> Iterator[None]:
     """Point this process and its children at the cluster during the block."""
     chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT_VARIABLE: cluster.context, TARGET_VARIABLE: "kubernetes"}
     # The client library has read KUBECONFIG at its import, so the variable alone would not reach it.
     usual = kube_config.KUBE_CONFIG_DEFAULT_LOCATION
     kube_config.KUBE_CONFIG_DEFAULT_LOCATION = str(cluster.kubeconfig)
     try:
-        with exported(chosen):
+        with environment_set(chosen):
             yield
     finally:
         kube_config.KUBE_CONFIG_DEFAULT_LOCATION = usual
 
 
 @contextmanager
-def exported(variables: dict[str, str]) -> Iterator[None]:
+def environment_set(variables: dict[str, str]) -> Iterator[None]:
     """Set variables of the environment inside the block."""
     before = {name: os.environ[name] for name in variables if name in os.environ}
     os.environ.update(variables)

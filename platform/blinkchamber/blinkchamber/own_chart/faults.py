@@ -1,7 +1,7 @@
 """The chaos step of `chaosblink run --chart`.
 
 `check_choice` refuses impossible experiments before a cluster is created. Once the chart is installed and has a
-platform file, `allow` installs the agents, and `run` runs the experiments as `run --platform` does.
+platform file, `allow_chaos` installs the agents, and `run_experiments` runs the experiments as `run --platform` does.
 `corrections` are the keys of the user's --platform file, which override what BlinkChaos guesses about the chart.
 
 A platform file describes the servers, with one entry for each product; `Parts` is its parsed form. The agents are
@@ -30,7 +30,7 @@ from chaosblink.runs import from_file, from_job
 from chaosblink.system.schemas import did_you_mean
 from chaosblink.system.yaml_files import read_yaml
 
-STARTS = 3
+MAX_START_ATTEMPTS = 3
 """Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
 
 
@@ -52,12 +52,12 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
                 raise PlatformError(f"{name} cannot be run, because the chart has no {product}")
         elif Path(name).is_file():
             read_yaml(Path(name))  # check only its syntax, because its variables may need the platform file
-        elif not _names_servers(name, {*products, *corrections}, corrections):
+        elif not _may_be_defined_by_platform_file(name, {*products, *corrections}, corrections):
             hint = did_you_mean(name, catalogue) or "; docs/reference/experiments.md lists them"
             raise PlatformError(f"there is no experiment {name!r} for a chart{hint}")
 
 
-def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
+def _may_be_defined_by_platform_file(name: str, products: set[str], corrections: Json) -> bool:
     """Return whether a name may be that of an experiment which only the complete platform file defines."""
     subject, fault = single_points.split_name(name)  # such names are SUBJECT-FAULT
     if not fault:
@@ -68,7 +68,7 @@ def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
     return is_node_of_product or is_single_server or subject in keys
 
 
-def allow(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
+def allow_chaos(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
     extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
     objects = described_rights.needed_objects(
@@ -79,7 +79,7 @@ def allow(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     described_rights.grant(cluster.api, objects)
 
 
-def run(
+def run_experiments(
     cluster: KindCluster,
     file: Path,
     options: Options,
@@ -102,7 +102,7 @@ def run(
         if downloaded:
             amend(folders)
 
-    for attempt in range(STARTS):
+    for attempt in range(MAX_START_ATTEMPTS):
         if attempt:
             progress("trying again, because new servers may need a moment")
         code = from_job.run(

@@ -29,7 +29,7 @@ SETTLES_WITHIN_S = 45.0
 """Seconds in which new servers may still find each other, although their pods are ready."""
 
 
-def conformance(name: str, file: Path) -> ConformanceReport:
+def apply_conformance_rules(name: str, file: Path) -> ConformanceReport:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
     readings = list(conformance_command.read_clusters(name, file))
 
@@ -72,4 +72,4 @@ class ReportAdditions:
         if self.readiness.results:
             suite_results.store(folder, [verdict_on_rule(result, self.command) for result in self.readiness.results])
         else:
-            suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
+            suite_results.fail_for_absence(folder, "conformance", self.readiness.error or "no rule applies")

@@ -57,12 +57,12 @@ class Images:
                 step = "set its pull policy to IfNotPresent"
                 raise PlatformError(f"{container.workload} always pulls {name}, so the local image is not used: {step}")
         if named := [one for one in plan.request.images if not Path(one).is_file()]:
-            script("an image is missing", _LOAD, "--check", *named)
+            run_kind_script("an image is missing", _LOAD, "--check", *named)
         return cls(recipes, plan.request.images)
 
     def hand_over(self, cluster: str) -> str:
         """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
-        script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
+        run_kind_script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
         tags = dict(line.split("=") for line in (kind_cache() / "images.env").read_text().split())
         # The script takes pairs: an image or an archive, and its name on the nodes. An archive has its own names.
         pairs = [(tags[name], f"blinkchamber.test/{name}:local") for name in self.recipes if name != "suite"]
@@ -70,7 +70,9 @@ class Images:
             is_archive = Path(image).is_file()
             pairs.append((str(Path(image).absolute()), "") if is_archive else (image, full_name(image)))
         if pairs:
-            script("the images cannot be loaded", _LOAD, "--name", cluster, *(word for pair in pairs for word in pair))
+            run_kind_script(
+                "the images cannot be loaded", _LOAD, "--name", cluster, *(word for pair in pairs for word in pair)
+            )
         return tags["suite"]
 
 
@@ -102,7 +104,7 @@ def _names_in(given: str) -> list[str]:
     return tags
 
 
-def script(failure: str, path: str, *arguments: str) -> None:
+def run_kind_script(failure: str, path: str, *arguments: str) -> None:
     """Run one of kind's scripts. It prints its own reasons, so the error only says what has failed."""
     try:
         cluster_life.run_script(path, *arguments)

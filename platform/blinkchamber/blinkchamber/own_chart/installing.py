@@ -3,7 +3,7 @@
 The user's manifests and --before-install command come first. While Helm runs, `_advance` is called repeatedly: it
 unseals Vault, replaces pods that missed Vault's injector, and gives up if the installation is stuck (watching.py).
 
-An `Awaited` is something that is not ready yet. `watch.moved()` says that there has been progress, which restarts
+An `NotReady` is something that is not ready yet. `watch.moved()` says that there has been progress, which restarts
 the time after which an installation counts as stuck. The suite is BlinkChaos itself.
 """
 
@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING
 from blinkchamber import helm
 from blinkchamber.cluster.children import run_to_end
 from blinkchamber.own_chart import nodes
-from blinkchamber.own_chart.cluster import KindCluster, with_tools
-from blinkchamber.own_chart.obstacles import Awaited, Snapshot, WaitReason
-from blinkchamber.own_chart.planning import DEFINITION, InstallPlan
+from blinkchamber.own_chart.cluster import KindCluster, path_with_tools
+from blinkchamber.own_chart.obstacles import NotReady, Snapshot, WaitReason
+from blinkchamber.own_chart.planning import CRD_KIND, InstallPlan
 from blinkchamber.own_chart.watching import InstallationWatch, Progress
 from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
 from chaosblink.conformance.charts.renderer import program
@@ -38,13 +38,13 @@ from chaosblink.system.state import write_private
 from chaosblink.waiting import wait_or_fail
 
 if TYPE_CHECKING:
-    from blinkchamber.own_chart.set_up import SetUp
+    from blinkchamber.own_chart.set_up import ServerSetUp
 
-LONGEST_S = 3600
+STEP_TIMEOUT_S = 3600
 """Seconds for one step of an installation that keeps making progress."""
 _OPERATOR_ANSWERS_S = 120
 """Seconds for which a manifest is applied again while an operator that it needs is starting."""
-_NOT_YET = re.compile("no matches for kind|failed calling webhook|namespaces .* not found")
+_DEPENDENCY_MISSING = re.compile("no matches for kind|failed calling webhook|namespaces .* not found")
 """How kubectl fails if an object needs another one of the same manifests."""
 _INJECT, _INJECTED = "vault.hashicorp.com/agent-inject", "vault.hashicorp.com/agent-inject-status"
 """A pod's annotations: that it wants Vault's agent, and that it has got one."""
@@ -77,7 +77,7 @@ class Installation:
                 self.notes.append(sentence)
                 self._progress(sentence)
 
-    def install(self, set_up: SetUp | None = None) -> None:
+    def install(self, set_up: ServerSetUp | None = None) -> None:
         """Apply the prerequisites and install the chart. `set_up` unseals Vault meanwhile.
 
         Helm itself does not wait for the pods, because they may need a hook that would only run afterwards.
@@ -86,22 +86,22 @@ class Installation:
         self.kind.kubectl("config", "set-context", self.kind.context, f"--namespace={self.plan.namespace}")
         for path, objects in self.plan.manifests.items():
             self._apply(path)
-            is_operator = any(one.kind == DEFINITION or one.kind.endswith("WebhookConfiguration") for one in objects)
+            is_operator = any(one.kind == CRD_KIND or one.kind.endswith("WebhookConfiguration") for one in objects)
             if is_operator:  # what comes next may need it, so wait for its pods
-                _until(lambda: self.watch.is_done(self.watch.snapshot()))
+                _repeat_until_true(lambda: self.watch.is_done(self.watch.snapshot()))
         if command := self.plan.request.before_install:
             self._run_user_command("--before-install", command, {})
         self.note(*nodes.imitate_storage(self.kind.api, self.plan.release))
         self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
         self.watch.moved()
         try:
-            arguments = [f"--timeout={LONGEST_S}s", *self.plan.renderer.installation()]
-            helm_runs = Awaited("Helm", WaitReason.STARTING)
+            arguments = [f"--timeout={STEP_TIMEOUT_S}s", *self.plan.renderer.installation()]
+            helm_runs = NotReady("Helm", WaitReason.STARTING)
             self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
         except helm.HelmError as error:
             troubles = [one for one in self.watch.snapshot().awaited() if one.why.is_trouble]
             raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
-        _until(lambda: self._advance(set_up))
+        _repeat_until_true(lambda: self._advance(set_up))
         self._progress("all pods are ready")
 
     def admit_suite(self) -> None:
@@ -166,12 +166,12 @@ class Installation:
             try:
                 self.kind.kubectl("apply", "--server-side", "--force-conflicts", "--recursive", f"--filename={path}")
             except PlatformError as error:
-                if _NOT_YET.search(str(error)) and time.monotonic() < deadline:
+                if _DEPENDENCY_MISSING.search(str(error)) and time.monotonic() < deadline:
                     return False
                 raise PlatformError(f"--manifest {path}: {error}") from None
             return True
 
-        _until(applied)
+        _repeat_until_true(applied)
 
     def _run_user_command(self, option: str, command: str, variables: dict[str, str]) -> None:
         """Run the user's command for an option, without inherited variables that would lead it to another cluster.
@@ -179,18 +179,18 @@ class Installation:
         `variables` are those of our Vault, for --after-vault. Then the user's own variables for Vault are dropped
         too.
         """
-        dropped_prefixes: tuple[str, ...] = (*helm.REDIRECTING, "KUBERNETES_MASTER")
+        dropped_prefixes: tuple[str, ...] = (*helm.REDIRECTING_VARIABLE_PREFIXES, "KUBERNETES_MASTER")
         if variables:
             dropped_prefixes += ("VAULT_", "BAO_")
         environment = {name: value for name, value in of_caller().items() if not name.startswith(dropped_prefixes)}
         environment |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
-        path = with_tools(environment.get("PATH", ""))
+        path = path_with_tools(environment.get("PATH", ""))
         self._progress(f"running the command of {option}")
         if code := run_to_end(["sh", "-c", command], environment | variables | {"PATH": path}):
             raise PlatformError(f"the command of {option} ended with exit code {code}; its output is above")
         self.watch.moved()
 
-    def _advance(self, set_up: SetUp | None, *also: Awaited) -> bool:
+    def _advance(self, set_up: ServerSetUp | None, *also: NotReady) -> bool:
         """Take the next steps, and return whether everything is ready."""
         try:
             vault = list(self._open_vault(set_up)) if set_up else []
@@ -199,9 +199,9 @@ class Installation:
             return self.watch.is_done(seen, others)
         except ApiUnavailable as error:  # the API is unreachable for now
             nothing = Snapshot(pods=[], workloads=[], jobs=[], warnings=[])
-            return self.watch.is_done(nothing, [Awaited("the cluster", WaitReason.STARTING, str(error))])
+            return self.watch.is_done(nothing, [NotReady("the cluster", WaitReason.STARTING, str(error))])
 
-    def _open_vault(self, set_up: SetUp) -> Iterator[Awaited]:
+    def _open_vault(self, set_up: ServerSetUp) -> Iterator[NotReady]:
         """Take the next step to unseal Vault, run --after-vault once it is open, and yield what is still awaited."""
         set_up.advance()
         command = self.plan.request.after_vault
@@ -212,22 +212,22 @@ class Installation:
             self._vault_was_open = True
             self.watch.moved()
         if set_up.waits_for or (command and not self._vault_was_open):
-            yield Awaited("Vault", WaitReason.STARTING, set_up.waits_for or "none was found for --after-vault")
+            yield NotReady("Vault", WaitReason.STARTING, set_up.waits_for or "none was found for --after-vault")
 
-    def _replace_uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
+    def _replace_uninjected(self, seen: Snapshot) -> Iterator[NotReady]:
         """Replace the pods that lack Vault's agent because they were made before its injector was ready."""
         injector_ready_at = _injector_ready_at(seen)
         if injector_ready_at is None:
             return
         for metadata in (pod["metadata"] for pod in seen.pods if _lacks_agent(pod)):
-            if _seconds(metadata["creationTimestamp"]) < injector_ready_at + _INJECTS_AFTER_S:
+            if _unix_time(metadata["creationTimestamp"]) < injector_ready_at + _INJECTS_AFTER_S:
                 with suppress(NotFound, Conflict):
                     changes.delete_pod(self.kind.api, metadata["namespace"], metadata["name"], metadata["uid"], 1)
                 self.note("Pods that were made before Vault's injector was ready had no secrets, and were replaced.")
                 self.watch.moved()
-                yield Awaited(metadata["name"], WaitReason.STARTING, "it is being replaced")
+                yield NotReady(metadata["name"], WaitReason.STARTING, "it is being replaced")
 
-    def _awaited_from_operators(self, seen: Snapshot) -> Iterator[Awaited]:
+    def _awaited_from_operators(self, seen: Snapshot) -> Iterator[NotReady]:
         """Yield the workloads for which an operator has not yet made all pods."""
         for workload in (one for one in self.plan.release.workloads if one.operated):
             # `operated` is the custom resource from which an operator makes pods. They may lack that resource's own
@@ -235,7 +235,7 @@ class Installation:
             labels = workload.labels.items() - texts_at(workload.operated, "metadata", "labels").items()
             existing = [pod for pod in seen.pods if labels <= texts_at(pod, "metadata", "labels").items()]
             if len(existing) < workload.replicas:
-                yield Awaited(
+                yield NotReady(
                     str(workload),
                     WaitReason.STARTING,
                     f"its operator has made {len(existing)} of {workload.replicas} pods",
@@ -263,7 +263,7 @@ def installation(
                 chart.remove()
 
 
-def _until(step: Callable[[], bool]) -> None:
+def _repeat_until_true(step: Callable[[], bool]) -> None:
     """Repeat a step until it returns true. Unlike elsewhere, an error ends the wait."""
 
     def turn() -> bool | Exception:
@@ -273,7 +273,7 @@ def _until(step: Callable[[], bool]) -> None:
             return error
 
     # `wait_or_fail` would retry after an exception, so `turn` returns it, which counts as true.
-    result = wait_or_fail(turn, LONGEST_S, "the installation is ready", every=1.5)
+    result = wait_or_fail(turn, STEP_TIMEOUT_S, "the installation is ready", every=1.5)
     if isinstance(result, Exception):
         raise result
 
@@ -284,7 +284,7 @@ def _injector_ready_at(seen: Snapshot) -> float | None:
     conditions = [
         one for pod in injectors for one in mappings_at(pod, "status", "conditions") if one["type"] == "Ready"
     ]
-    return min((_seconds(one["lastTransitionTime"]) for one in conditions), default=None)
+    return min((_unix_time(one["lastTransitionTime"]) for one in conditions), default=None)
 
 
 def _lacks_agent(pod: Json) -> bool:
@@ -296,5 +296,5 @@ def _lacks_agent(pod: Json) -> bool:
     return annotations.get(_INJECT) == "true" and _INJECTED not in annotations and has_owner
 
 
-def _seconds(stamp: str) -> float:
+def _unix_time(stamp: str) -> float:
     return datetime.fromisoformat(stamp).timestamp()

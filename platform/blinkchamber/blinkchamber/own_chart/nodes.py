@@ -1,7 +1,7 @@
 """Fits a kind cluster to a user's chart, for `chaosblink run --chart`.
 
-`needed` imitates the scheduler on the rendered chart to find the number of nodes. `arrange` and `imitate_storage` then
-give the new cluster the node labels and storage classes that the chart asks for.
+`count_needed` imitates the scheduler on the rendered chart to find the number of nodes. `label_and_taint` and
+`imitate_storage` then give the new cluster the node labels and storage classes that the chart asks for.
 
 A `Release` is the rendered chart. A `Workload` has a pod's `spec`, and `operated` is its custom resource if an
 operator makes its pods. `text_at`, `mapping_at` and the like read a path of keys, and return something empty if it
@@ -34,13 +34,13 @@ from chaosblink.platforms.kubernetes.agent_placement import REQUIRED
 from chaosblink.platforms.kubernetes.api import CORE, REPLACE_PATCH, Api, Conflict
 from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 
-FEWEST, MOST = 3, 8
+MIN_NODES, MAX_NODES = 3, 8
 """The number of nodes for the chart's pods. The suite has one more."""
-_PODS_OF_A_NODE = 100
-_HOST = "kubernetes.io/hostname"
-_SET_BY_KUBELET = (_HOST, "kubernetes.io/os", "kubernetes.io/arch")
-_CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
-_SMALLER = "lower the requests or the replicas in a further values file"
+_MAX_PODS_PER_NODE = 100
+_HOSTNAME_LABEL = "kubernetes.io/hostname"
+_SET_BY_KUBELET = (_HOSTNAME_LABEL, "kubernetes.io/os", "kubernetes.io/arch")
+_STORAGE_CLASSES_PATH = "/apis/storage.k8s.io/v1/storageclasses"
+_ADVICE = "lower the requests or the replicas in a further values file"
 
 
 class Resources(NamedTuple):
@@ -59,36 +59,36 @@ class Resources(NamedTuple):
         return min(self.less(other)) >= 0
 
 
-_ON_CONTROL_PLANE, _ON_WORKER = Resources(0.6, 0.5), Resources(0.4, 0.5)
+_RESERVED_ON_CONTROL_PLANE, _RESERVED_ON_WORKER = Resources(0.6, 0.5), Resources(0.4, 0.5)
 """Upper limits for what Kubernetes' own pods and our agent request on a node."""
 
 
-def machine() -> Resources:
+def machine_resources() -> Resources:
     """Return what each of kind's nodes offers: the whole machine, although they share it."""
     return Resources(psutil.cpu_count() or 1, psutil.virtual_memory().total / 2**30)
 
 
-def needed(release: Release, node: Resources) -> int:
+def count_needed(release: Release, node: Resources) -> int:
     """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
     for workload in (one for one in release.workloads if one.replicas):
-        free = node.less(_ON_WORKER)
-        asked = _requested(workload)
+        free = node.less(_RESERVED_ON_WORKER)
+        asked = _pod_requests(workload)
         if not free.holds(asked):
-            raise PlatformError(f"a pod of {workload} requests {asked}, but a node here has {free} free: {_SMALLER}")
-    servers = sorted(_long_running(release), key=_requested, reverse=True)
-    if sum(one.replicas for one in servers) > MOST * _PODS_OF_A_NODE:
-        raise PlatformError(f"the chart has more than {MOST * _PODS_OF_A_NODE} pods: {_SMALLER}")
-    for count in range(FEWEST, MOST + 1):
-        free_by_node = [node.less(_ON_CONTROL_PLANE)] + [node.less(_ON_WORKER)] * (count - 1)
+            raise PlatformError(f"a pod of {workload} requests {asked}, but a node here has {free} free: {_ADVICE}")
+    servers = sorted(_long_running_workloads(release), key=_pod_requests, reverse=True)
+    if sum(one.replicas for one in servers) > MAX_NODES * _MAX_PODS_PER_NODE:
+        raise PlatformError(f"the chart has more than {MAX_NODES * _MAX_PODS_PER_NODE} pods: {_ADVICE}")
+    for count in range(MIN_NODES, MAX_NODES + 1):
+        free_by_node = [node.less(_RESERVED_ON_CONTROL_PLANE)] + [node.less(_RESERVED_ON_WORKER)] * (count - 1)
         unschedulable = _first_unschedulable(servers, free_by_node)
         if not unschedulable:
             return count
-    raise PlatformError(f"the pods of {unschedulable} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
+    raise PlatformError(f"the pods of {unschedulable} do not all fit on {MAX_NODES} nodes with {node} each: {_ADVICE}")
 
 
-def overbooked(release: Release, available: Resources) -> Iterator[str]:
+def overbooking_warnings(release: Release, available: Resources) -> Iterator[str]:
     """Yield a sentence if the pods together request more than the machine has."""
-    requests = [(_requested(workload), workload.replicas) for workload in _long_running(release)]
+    requests = [(_pod_requests(workload), workload.replicas) for workload in _long_running_workloads(release)]
     cores = sum(request.cores * replicas for request, replicas in requests)
     gib = sum(request.gib * replicas for request, replicas in requests)
     total = Resources(cores, gib)
@@ -96,11 +96,11 @@ def overbooked(release: Release, available: Resources) -> Iterator[str]:
         yield f"The chart's pods request {total}, but kind's nodes share {available}, so times may be longer."
 
 
-def _long_running(release: Release) -> list[Workload]:
+def _long_running_workloads(release: Release) -> list[Workload]:
     return [one for one in release.workloads if not one.is_job and one.object.kind != "DaemonSet"]
 
 
-def _requested(workload: Workload) -> Resources:
+def _pod_requests(workload: Workload) -> Resources:
     """Return what the scheduler reserves for one pod. A limit without a request counts as one."""
 
     def amount(resources: dict[str, Any], key: str) -> float:
@@ -124,10 +124,10 @@ def _first_unschedulable(servers: list[Workload], free: list[Resources]) -> Work
     """Put each pod on the emptiest node that admits it, as the scheduler does. Return the first that finds none."""
     placed: list[list[Workload]] = [[] for _ in free]
     for workload in servers:
-        asked = _requested(workload)
+        asked = _pod_requests(workload)
         for _ in range(workload.replicas):
             roomy = [node for node, room in enumerate(free) if room.holds(asked)]
-            if not (possible := [node for node in roomy if _admits(placed[node], workload)]):
+            if not (possible := [node for node in roomy if _placement_allows(placed[node], workload)]):
                 return workload
             chosen = max(possible, key=lambda node: (free[node], -len(placed[node])))
             free[chosen] = free[chosen].less(asked)
@@ -135,11 +135,11 @@ def _first_unschedulable(servers: list[Workload], free: list[Resources]) -> Work
     return None
 
 
-def _admits(neighbours: list[Workload], workload: Workload) -> bool:
+def _placement_allows(neighbours: list[Workload], workload: Workload) -> bool:
     """Return whether spread constraints and anti-affinity allow one more pod on a node with these pods."""
     for spread in mappings_at(workload.spec, "topologySpreadConstraints"):
         is_binding = text_at(spread, "whenUnsatisfiable") != "ScheduleAnyway"
-        if text_at(spread, "topologyKey") == _HOST and is_binding:
+        if text_at(spread, "topologyKey") == _HOSTNAME_LABEL and is_binding:
             # The suite's node counts as a host without such pods, so the skew is simply their number on this node.
             skew = sum(_selects(workload, spread, other) for other in neighbours)
             if skew >= int_at(spread, "maxSkew", default=1):
@@ -164,7 +164,7 @@ def _selects(workload: Workload, term: dict[str, Any], other: Workload) -> bool:
     )
 
 
-def labels(release: Release, count: int) -> list[dict[str, str]]:
+def labels_by_node(release: Release, count: int) -> list[dict[str, str]]:
     """Return the labels for each of `count` nodes, so that the chart's pods can be scheduled.
 
     The values that pods select are dealt out to the nodes in turn. A key without values, such as the zone over which
@@ -205,14 +205,14 @@ def storage_classes(release: Release) -> list[str]:
     return sorted(named - {one.name for one in release.every("StorageClass")})
 
 
-def arrange(api: Api, release: Release) -> Iterator[str]:
+def label_and_taint(api: Api, release: Release) -> Iterator[str]:
     """Open all nodes but the suite's to the chart's pods, and yield a sentence on each thing that is imitated."""
     suite_nodes, others = reserved_and_other_nodes(api)
-    chosen = labels(release, len(others))
+    chosen = labels_by_node(release, len(others))
     for node, node_labels in zip(others, chosen, strict=True):
-        _change(api, node, {"metadata": {"labels": node_labels}, "spec": {"taints": None}})
+        _patch_node(api, node, {"metadata": {"labels": node_labels}, "spec": {"taints": None}})
     for node in suite_nodes:
-        _change(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE_LABEL, "effect": "NoSchedule"}]}})
+        _patch_node(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE_LABEL, "effect": "NoSchedule"}]}})
     if chosen[0]:
         yield f"kind's nodes got the labels that the chart asks for: {', '.join(chosen[0])}."
 
@@ -223,9 +223,9 @@ def imitate_storage(api: Api, release: Release) -> Iterator[str]:
         body = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name}}
         local = {"provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer"}
         with suppress(Conflict):
-            api.ask(f"create storage class {name}", _CLASSES, "POST", body | local)
+            api.ask(f"create storage class {name}", _STORAGE_CLASSES_PATH, "POST", body | local)
             yield f"A folder on each node stands in for the storage class {name}."
 
 
-def _change(api: Api, node: str, body: dict[str, Any]) -> None:
+def _patch_node(api: Api, node: str, body: dict[str, Any]) -> None:
     api.ask(f"change node {node}", f"{CORE}/nodes/{node}", "PATCH", body, REPLACE_PATCH)

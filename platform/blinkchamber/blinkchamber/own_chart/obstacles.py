@@ -1,6 +1,6 @@
 """Explains why the pods of a chart that is being installed are not ready yet, for `chaosblink run --chart`.
 
-A `Snapshot` holds the objects as the Kubernetes API returns them, and derives one `Awaited` for each pod, workload or
+A `Snapshot` holds the objects as the Kubernetes API returns them, and derives one `NotReady` for each pod, workload or
 Job that is not ready. A trouble is a reason that may never go away by itself; watching.py decides when to give up.
 
 `text_at`, `mapping_at` and the like read a path of keys, and return something empty if it is missing.
@@ -17,8 +17,8 @@ from chaosblink.conformance.charts.objects import int_at, mapping_at, mappings_a
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.listing import is_pod_ready
 
-_NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
-_NEVER_PULLED = re.compile("(?i)not found|denied|unauthorized|no such host|ErrImageNeverPull|InvalidImageName")
+_PULL_ERROR_REASONS = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+_PERMANENT_PULL_ERROR = re.compile("(?i)not found|denied|unauthorized|no such host|ErrImageNeverPull|InvalidImageName")
 """Errors of a pull that no retry can cure."""
 _CRASH_LOOP_RESTARTS = 2
 """The number of restarts from which a container that is not ready counts as crashing."""
@@ -45,7 +45,7 @@ class WaitReason(Enum):
 
 
 @dataclass(frozen=True)
-class Awaited:
+class NotReady:
     """A pod or a workload that is not ready."""
 
     name: str
@@ -72,7 +72,7 @@ class Snapshot:
     warnings: list[Json]
     """Events, the oldest first."""
 
-    def awaited(self) -> list[Awaited]:
+    def awaited(self) -> list[NotReady]:
         """Return everything that is not ready, with troubles last."""
         awaited = [*filter(None, map(self._of_pod, self._server_pods())), *self._of_workloads(), *self._of_jobs()]
         return sorted(awaited, key=lambda one: one.why.value)
@@ -84,14 +84,18 @@ class Snapshot:
         attempt, adds none.
         """
         reached = {
-            f"{_name(job)} {bool(_condition(job, 'Complete'))}" for job in self.jobs if _owner_kind(job) != "CronJob"
+            f"{_qualified_name(job)} {bool(_true_condition(job, 'Complete'))}"
+            for job in self.jobs
+            if _owner_kind(job) != "CronJob"
         }
         for pod in self._server_pods():
             reached |= {
-                f"{_name(pod)} {one['type']}" for one in mappings_at(pod, "status", "conditions") if _is_true(one)
+                f"{_qualified_name(pod)} {one['type']}"
+                for one in mappings_at(pod, "status", "conditions")
+                if _is_true(one)
             }
             pulled = [container for container in _container_statuses(pod) if container.get("imageID")]
-            reached |= {f"{_name(pod)} {container['name']}" for container in pulled}
+            reached |= {f"{_qualified_name(pod)} {container['name']}" for container in pulled}
         return reached
 
     def _server_pods(self) -> list[Json]:
@@ -106,29 +110,29 @@ class Snapshot:
         ]
         return text_at(fitting[-1], "message") if fitting else ""
 
-    def _of_pod(self, pod: Json) -> Awaited | None:
+    def _of_pod(self, pod: Json) -> NotReady | None:
         """Return why a pod is not ready; None if it is."""
-        name = _name(pod)
+        name = _qualified_name(pod)
         containers = _container_statuses(pod)
         if is_pod_ready(pod):
             return None
         for container in containers:
-            if trouble := _of_container(pod, container):
+            if trouble := _explain_container(pod, container):
                 return trouble
         if not pod["spec"].get("nodeName"):
-            return _of_unscheduled(pod)
-        if not _condition(pod, "PodReadyToStartContainers"):
+            return _explain_unscheduled(pod)
+        if not _true_condition(pod, "PodReadyToStartContainers"):
             failed_mount = self._warning("FailedMount", pod)
             if "not found" in failed_mount:
-                return Awaited(name, WaitReason.LACKS, failed_mount)
+                return NotReady(name, WaitReason.LACKS, failed_mount)
         running = [container for container in containers if "running" in container["state"] and not container["ready"]]
         if not running:
             why = WaitReason.PULLING if text_at(pod, "status", "phase") == "Pending" else WaitReason.STARTING
-            return Awaited(name, why, self._warning("FailedCreatePodSandBox", pod))
+            return NotReady(name, why, self._warning("FailedCreatePodSandBox", pod))
         detail = f"{running[0]['name']} runs, but is not ready. {self._warning('Unhealthy', pod)}"
-        return Awaited(name, WaitReason.STARTING, detail, _log_source(pod, running[0]))
+        return NotReady(name, WaitReason.STARTING, detail, _log_source(pod, running[0]))
 
-    def _of_workloads(self) -> Iterator[Awaited]:
+    def _of_workloads(self) -> Iterator[NotReady]:
         for workload in self.workloads:
             status = mapping_at(workload, "status")
             # A DaemonSet has other names for these numbers than the other workloads, and missing ones count as 0.
@@ -137,41 +141,43 @@ class Snapshot:
             existing_pods = int_at(status, "replicas") + int_at(status, "currentNumberScheduled")
             if ready_pods >= wanted:
                 continue
-            name = _name(workload)
-            failure = text_at(_condition(workload, "ReplicaFailure"), "message")
+            name = _qualified_name(workload)
+            failure = text_at(_true_condition(workload, "ReplicaFailure"), "message")
             refused = failure or self._warning("FailedCreate", workload)
-            is_explained_by_pod = any(_name(pod).startswith(name) and not is_pod_ready(pod) for pod in self.pods)
+            is_explained_by_pod = any(
+                _qualified_name(pod).startswith(name) and not is_pod_ready(pod) for pod in self.pods
+            )
             if refused and not existing_pods:
-                yield Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
+                yield NotReady(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
             elif existing_pods < wanted or not is_explained_by_pod:
-                yield Awaited(name, WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
+                yield NotReady(name, WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
 
-    def _of_jobs(self) -> Iterator[Awaited]:
+    def _of_jobs(self) -> Iterator[NotReady]:
         for job in self.jobs:
-            if _owner_kind(job) == "CronJob" or _condition(job, "Complete") or job["spec"].get("suspend"):
+            if _owner_kind(job) == "CronJob" or _true_condition(job, "Complete") or job["spec"].get("suspend"):
                 continue
             yield self._of_job(job)
 
-    def _of_job(self, job: Json) -> Awaited:
+    def _of_job(self, job: Json) -> NotReady:
         """Return why a Job has not completed, from the newest of its pods that has a trouble."""
-        name = f"Job {_name(job)}"
+        name = f"Job {_qualified_name(job)}"
         its_pods = [pod for pod in self.pods if _is_owned_by(pod, job)]
         its_pods.sort(key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True)
         troubles = [one for one in map(self._of_pod, its_pods) if one and one.why.is_trouble]
-        if failed := _condition(job, "Failed"):
+        if failed := _true_condition(job, "Failed"):
             log = troubles[0].container if troubles else None
-            return Awaited(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
+            return NotReady(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
         if troubles:
             newest = troubles[0]
             why = WaitReason.JOB_RETRIES if newest.why is WaitReason.CRASHES else newest.why
-            return Awaited(name, why, newest.detail, newest.container)
+            return NotReady(name, why, newest.detail, newest.container)
         if not its_pods and (refused := self._warning("FailedCreate", job)):
-            return Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
+            return NotReady(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
         for pod in its_pods:
             for container in _container_statuses(pod):
                 if "running" in container["state"]:
-                    return Awaited(name, WaitReason.WORKING, "it has not ended", _log_source(pod, container))
-        return Awaited(name, WaitReason.PULLING, "it has not ended")
+                    return NotReady(name, WaitReason.WORKING, "it has not ended", _log_source(pod, container))
+        return NotReady(name, WaitReason.PULLING, "it has not ended")
 
 
 def _should_become_ready(pod: Json) -> bool:
@@ -187,30 +193,30 @@ def _is_owned_by(pod: Json, owner: Json) -> bool:
     return any(each["uid"] == owner["metadata"]["uid"] for each in mappings_at(pod, "metadata", "ownerReferences"))
 
 
-def _of_unscheduled(pod: Json) -> Awaited:
+def _explain_unscheduled(pod: Json) -> NotReady:
     messages = [
         text_at(one, "message") for one in mappings_at(pod, "status", "conditions") if one["type"] == "PodScheduled"
     ]
     why = "".join(messages).partition(" preemption:")[0]  # the rest is about evicting other pods
     if not why:
-        return Awaited(_name(pod), WaitReason.STARTING)
-    return Awaited(_name(pod), WaitReason.NO_NODE, f"no node takes it: {why}")
+        return NotReady(_qualified_name(pod), WaitReason.STARTING)
+    return NotReady(_qualified_name(pod), WaitReason.NO_NODE, f"no node takes it: {why}")
 
 
-def _of_container(pod: Json, container: Json) -> Awaited | None:
+def _explain_container(pod: Json, container: Json) -> NotReady | None:
     """Return the trouble of a container, if it has any."""
-    name = _name(pod)
+    name = _qualified_name(pod)
     reason = text_at(container, "state", "waiting", "reason")
     message = text_at(container, "state", "waiting", "message")
-    if reason in _NO_IMAGE:
-        why = WaitReason.NO_IMAGE if _NEVER_PULLED.search(f"{reason} {message}") else WaitReason.PULL_FAILS
-        return Awaited(name, why, f"the image {container['image']} cannot be pulled: {message}")
+    if reason in _PULL_ERROR_REASONS:
+        why = WaitReason.NO_IMAGE if _PERMANENT_PULL_ERROR.search(f"{reason} {message}") else WaitReason.PULL_FAILS
+        return NotReady(name, why, f"the image {container['image']} cannot be pulled: {message}")
     if reason in ("CreateContainerConfigError", "CreateContainerError"):
-        return Awaited(name, WaitReason.LACKS, message)
-    return _of_crash(pod, container)
+        return NotReady(name, WaitReason.LACKS, message)
+    return _explain_crash(pod, container)
 
 
-def _of_crash(pod: Json, container: Json) -> Awaited | None:
+def _explain_crash(pod: Json, container: Json) -> NotReady | None:
     """Return the trouble of a container that crashes again and again, or has failed for good; else None."""
     terminated = mapping_at(container, "state", "terminated")
     last_end = terminated or mapping_at(container, "lastState", "terminated")
@@ -228,10 +234,10 @@ def _of_crash(pod: Json, container: Json) -> Awaited | None:
     why = WaitReason.FAILED if is_final and not _owner_kind(pod) else WaitReason.CRASHES
     started = container["restartCount"] + 1
     failed = started - 1 if "running" in container["state"] else started
-    return Awaited(_name(pod), why, detail, _log_source(pod, container), started=started, failed=failed)
+    return NotReady(_qualified_name(pod), why, detail, _log_source(pod, container), started=started, failed=failed)
 
 
-def _name(one: Json) -> str:
+def _qualified_name(one: Json) -> str:
     return f"{one['metadata']['namespace']}/{one['metadata']['name']}"
 
 
@@ -251,7 +257,7 @@ def _is_true(condition: Json) -> bool:
     return condition.get("status") == "True"
 
 
-def _condition(one: Json, kind: str) -> Json:
+def _true_condition(one: Json, kind: str) -> Json:
     """Return an object's condition of this type if it is true; otherwise an empty one."""
     conditions = mappings_at(one, "status", "conditions")
     return next((each for each in conditions if each["type"] == kind and _is_true(each)), {})

@@ -1,7 +1,7 @@
 """The first step of `chaosblink run --chart`: renders the user's chart, and refuses one that cannot start.
 
-`planned` applies the conformance rules for charts to the rendered objects, and turns the user's request into a plan.
-No cluster exists yet, so a mistake costs only seconds.
+`install_plan` applies the conformance rules for charts to the rendered objects, and turns the user's request into a
+plan. No cluster exists yet, so a mistake costs only seconds.
 
 A `Release` is the rendered chart, and a reading is the result of the rules on it. An obstacle is a broken rule that
 would keep the chart from starting. `corrections` are the keys of the user's --platform file.
@@ -17,7 +17,7 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.own_chart.zitadel import ACCOUNT
+from blinkchamber.own_chart.zitadel import ACCOUNT_SECRET
 from chaosblink.conformance.charts import objects, reading
 from chaosblink.conformance.charts.objects import Object, text_at
 from chaosblink.conformance.charts.references import SECRET
@@ -33,8 +33,8 @@ from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system.locations import RUNS
 
 Progress = Callable[[str], None]
-DEFINITION = "CustomResourceDefinition"
-_A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
+CRD_KIND = "CustomResourceDefinition"
+_RULES_A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
 """The rules that report a missing object or server, which the user's --before-install or --after-vault may add."""
 _OLDEST_ZITADEL = (4, 6)
 """The first release with the API `project.v2`, through which we create the test users' application."""
@@ -80,10 +80,10 @@ class InstallPlan:
 
 
 @contextmanager
-def planned(request: InstallRequest, off: dict[str, str], progress: Progress) -> Iterator[InstallPlan]:
+def install_plan(request: InstallRequest, off: dict[str, str], progress: Progress) -> Iterator[InstallPlan]:
     """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
     _check_namespace_and_folder(request.chart)
-    manifests = {path.absolute(): _manifests(path) for path in request.manifests}
+    manifests = {path.absolute(): _read_manifests(path) for path in request.manifests}
     prerequisites = [one for manifest_objects in manifests.values() for one in manifest_objects]
     with reading.opened(request.chart, off, beside=prerequisites) as (checked, renderer, release):
         _refuse_obstacles(checked, request)
@@ -111,11 +111,11 @@ def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
     """
     entry = corrections.get("identity", {})
     is_left_out = entry is None
-    if is_left_out or entry.get("secret", ACCOUNT) != ACCOUNT:
+    if is_left_out or entry.get("secret", ACCOUNT_SECRET) != ACCOUNT_SECRET:
         return
     prerequisites = Release([one for manifest_objects in plan.manifests.values() for one in manifest_objects])
     releases = plan.release, prerequisites
-    supplies_account = any(secret.name == ACCOUNT for release in releases for secret in release.every(SECRET))
+    supplies_account = any(secret.name == ACCOUNT_SECRET for release in releases for secret in release.every(SECRET))
     if supplies_account:
         return
     for container in (container for release in releases for container in release.of_kind("identity")):
@@ -139,7 +139,7 @@ def _check_namespace_and_folder(chart: Chart) -> None:
         raise PlatformError(f"Helm would install the reports as part of the chart: add the line reports/ to {ignored}")
 
 
-def _manifests(path: Path) -> list[Object]:
+def _read_manifests(path: Path) -> list[Object]:
     if not (path.is_dir() or path.is_file()):
         raise PlatformError(f"--manifest {path}: there is no such file or folder")
     if (path / "Chart.yaml").exists():
@@ -148,18 +148,18 @@ def _manifests(path: Path) -> list[Object]:
 
 
 def _refuse_obstacles(checked: ChartReading, request: InstallRequest) -> None:
-    certain = [one for one in checked.obstacles if not (request.has_command and one.rule in _A_COMMAND_MAY_CURE)]
+    certain = [one for one in checked.obstacles if not (request.has_command and one.rule in _RULES_A_COMMAND_MAY_CURE)]
     if not certain:
         return
     click.echo(checked.text(), err=True)
-    may_be_supplied = any(one.rule in _A_COMMAND_MAY_CURE for one in certain)
+    may_be_supplied = any(one.rule in _RULES_A_COMMAND_MAY_CURE for one in certain)
     supply = ", or supply what is missing with --manifest or --before-install" if may_be_supplied else ""
     raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply}")
 
 
 def _unknown_kinds(release: ChartRelease, others: list[Object]) -> Iterator[str]:
     """Yield a line for each group of objects that Kubernetes does not have, and that nothing defines."""
-    defined = {text_at(one.spec, "group") for one in (*release.objects, *others) if one.kind == DEFINITION}
+    defined = {text_at(one.spec, "group") for one in (*release.objects, *others) if one.kind == CRD_KIND}
     example_by_group = {one.group: one for one in release.objects}
     for group, one in example_by_group.items():
         is_built_in = "." not in group or group.endswith(".k8s.io")

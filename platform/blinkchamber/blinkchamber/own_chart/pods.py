@@ -43,7 +43,7 @@ class PodClient:
 
 
 @contextmanager
-def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[PodClient]:
+def client_of(api: Api, part: Part, server: Member, host: str) -> Iterator[PodClient]:
     """Yield a client of a server. With TLS, it asks for the name `host` if the certificate has it.
 
     OSError while the server does not listen; PlatformError if its CA is not found.
@@ -51,9 +51,9 @@ def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[PodClien
     with closing(Tunnel(api, server, server.instance.port, ANSWERS_WITHIN_S)) as tunnel:
         ca = ""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        if certificate := _certificate(tunnel.port):
-            host = _name_in(certificate, host)
-            ca, context = _authority(api, part, server, tunnel.port, host)
+        if certificate := _presented_certificate(tunnel.port):
+            host = _host_name_for(certificate, host)
+            ca, context = _find_ca(api, part, server, tunnel.port, host)
         with httpx.Client(
             base_url=f"{'https' if ca else 'http'}://{LOOPBACK}:{tunnel.port}",
             verify=context,
@@ -72,7 +72,7 @@ def _handshake(port: int, context: ssl.SSLContext, host: str | None = None) -> b
         return secured.getpeercert(binary_form=True)
 
 
-def _certificate(port: int) -> x509.Certificate | None:
+def _presented_certificate(port: int) -> x509.Certificate | None:
     """Return what a server presents; None if it answers in plain text. Nothing else is sent over this connection."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -84,7 +84,7 @@ def _certificate(port: int) -> x509.Certificate | None:
         raise
 
 
-def _name_in(certificate: x509.Certificate, wanted: str) -> str:
+def _host_name_for(certificate: x509.Certificate, wanted: str) -> str:
     """Return `wanted` if the certificate is for that name, or else its first name."""
     names: list[str] = []
     with suppress(x509.ExtensionNotFound):
@@ -97,7 +97,7 @@ def _name_in(certificate: x509.Certificate, wanted: str) -> str:
     return (exact_names or names)[0].replace("*", "any").lower()
 
 
-def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tuple[str, ssl.SSLContext]:
+def _find_ca(api: Api, part: Part, server: Member, port: int, host: str) -> tuple[str, ssl.SSLContext]:
     """Return the CA (PEM) that has signed a server's certificate, and a context that trusts it.
 
     The only candidate is the CA that the entry names. If it names none, everything that the pod mounts is tried.
@@ -107,7 +107,7 @@ def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tu
         secret, key = part.sources[CA]
         candidates = [api.secret(part.namespace, secret).get(key, b"").decode(errors="replace")]
     else:
-        candidates = mounted(api, server)
+        candidates = mounted_texts(api, server)
     why = "its pod mounts no certificate"
     for text in candidates:
         if "BEGIN CERTIFICATE" in text and "PRIVATE KEY" not in text:
@@ -125,7 +125,7 @@ def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tu
     )
 
 
-def mounted(api: Api, server: Member) -> Iterator[str]:
+def mounted_texts(api: Api, server: Member) -> Iterator[str]:
     """Yield the values of the Secrets and ConfigMaps that a pod mounts; of each, the likely CAs first."""
     for volume in (server.pod or {})["spec"].get("volumes") or []:
         for source in (volume, *volume.get("projected", {}).get("sources", [])):

@@ -21,8 +21,8 @@ import click
 from blinkchamber.own_chart import cluster, faults, findings, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
-from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, check_zitadel, planned
-from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
+from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, check_zitadel, install_plan
+from blinkchamber.own_chart.set_up import ServerSetUp, as_yaml, read_corrections
 from chaosblink.conformance.charts import identity, reading
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -41,7 +41,7 @@ from chaosblink.system.environment import SUMMARY_FOLLOWS
 from chaosblink.system.state import write_private
 
 
-def run(
+def install_and_test(
     request: InstallRequest, options: Options, earlier: Earlier, keep: bool, progress: Progress, existing: str = ""
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
@@ -50,36 +50,36 @@ def run(
     if options.find_load:
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
     run_folder.check_can_write_runs()
-    corrections = _corrections(request.corrections)
+    corrections = _load_corrections(request.corrections)
     rules_off = {}  # the conformance rules that the user has turned off, with the reasons
     if request.corrections and corrections.get(RULES_OFF):
         rules_off = reading.rules_off(request.corrections)
     cluster.fetch_helm()
-    with planned(request, rules_off, progress) as plan:
+    with install_plan(request, rules_off, progress) as plan:
         check_zitadel(plan, corrections)
         faults.check_choice(options, plan, corrections)
         images = Images.of(plan)
-        node_count = nodes.needed(plan.release, nodes.machine()) + 1  # one more for BlinkChaos itself
+        node_count = nodes.count_needed(plan.release, nodes.machine_resources()) + 1  # one more for BlinkChaos itself
         chart = identity.identify(plan.renderer.pinned())
         # For the run in the cluster: the version under test, and that we print the summary ourselves.
         variables = {subject.VARIABLE: subject.current(Path(request.chart.source, "Chart.yaml")), SUMMARY_FOLLOWS: "1"}
         if existing:
-            cluster_context = cluster.existing(existing, images)
+            cluster_context = cluster.borrowed_cluster(existing, images)
         else:
-            cluster_context = cluster.created("chart", node_count, images, keep, progress)
+            cluster_context = cluster.new_cluster("chart", node_count, images, keep, progress)
         with (
-            cluster.exported(variables),
+            cluster.environment_set(variables),
             cluster_context as kind,
             # A new cluster is removed as a whole, so the chart need not be uninstalled.
             installation(kind, plan, progress, keep=keep or kind.is_new) as installed,
         ):
             if kind.is_new:
-                installed.note(*nodes.arrange(kind.api, plan.release))
-            installed.note(*nodes.overbooked(plan.release, nodes.machine()))
+                installed.note(*nodes.label_and_taint(kind.api, plan.release))
+            installed.note(*nodes.overbooking_warnings(plan.release, nodes.machine_resources()))
             file = _install(installed, chart.name, corrections, progress)
             if keep:
                 progress(f"to test it again: chaosblink run --context {kind.context} --platform {file}")
-            code, folders = _test(installed, chart, file, options, earlier, progress)
+            code, folders = _check_and_run_experiments(installed, chart, file, options, earlier, progress)
             if code:
                 installed.save_logs()
     if folders:  # any further one is the repetition for --confirm
@@ -88,7 +88,7 @@ def run(
     return code
 
 
-def _corrections(file: Path | None) -> Json:
+def _load_corrections(file: Path | None) -> Json:
     """Return the user's corrections. Their locustfile gets a whole path, because the platform file is elsewhere."""
     corrections = read_corrections(file)
     if file and isinstance(corrections.get(LOCUSTFILE), str):
@@ -112,18 +112,18 @@ def _install(installed: Installation, name: str, corrections: Json, progress: Pr
     """Install the chart, create the test accounts, and return the path of the platform file."""
     kind = installed.kind
     corrections = _with_namespaces(corrections, installed.plan)
-    set_up = SetUp(kind.api, installed.plan.namespace, corrections, progress, own_cluster=kind.is_new)
+    set_up = ServerSetUp(kind.api, installed.plan.namespace, corrections, progress, own_cluster=kind.is_new)
     installed.install(set_up)
     installed.admit_suite()
     content = set_up.platform()
     # The file is named after the chart, because only runs whose files have the same name are compared.
     file = kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml"
-    write_private(file, as_text(content).encode())
-    installed.platform_file = as_text(path_keys.without_header_values(content))
+    write_private(file, as_yaml(content).encode())
+    installed.platform_file = as_yaml(path_keys.without_header_values(content))
     return file
 
 
-def _test(
+def _check_and_run_experiments(
     installed: Installation,
     chart: identity.ChartIdentity,
     file: Path,
@@ -133,10 +133,10 @@ def _test(
 ) -> tuple[int, list[Path]]:
     """Apply the conformance rules and run the experiments; return the exit code and the run folders."""
     progress("allowing chaos")
-    faults.allow(installed.kind, file, every_fault=True)
+    faults.allow_chaos(installed.kind, file, every_fault=True)
     progress("applying the conformance rules")
     in_chart = installed.plan.findings
-    readiness = findings.conformance(installed.kind.name, file).with_places(in_chart)
+    readiness = findings.apply_conformance_rules(installed.kind.name, file).with_places(in_chart)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
     checked_live = {one.rule for one in readiness.results if one.status != OFF}
     only_seen_in_chart = [finding.warning for rule, finding in in_chart.items() if rule not in checked_live]
@@ -150,7 +150,7 @@ def _test(
             images.extend(identity.images_of(installed.watch.pods()))
         results.add_to(folders, images)
 
-    return faults.run(installed.kind, file, options, progress, earlier, amend, repeat_with)
+    return faults.run_experiments(installed.kind, file, options, progress, earlier, amend, repeat_with)
 
 
 def _repeating_options(request: InstallRequest) -> Iterator[str]:
@@ -166,7 +166,7 @@ def _repeating_options(request: InstallRequest) -> Iterator[str]:
         "--release": [chart.release],
         "--namespace": [chart.namespace],
         "--manifest": request.manifests,
-        **{option: [_shown(command)] for option, command in commands.items()},
+        **{option: [_command_for_report(command)] for option, command in commands.items()},
         "--image": request.images,
         "--platform": [request.corrections],
     }
@@ -174,7 +174,7 @@ def _repeating_options(request: InstallRequest) -> Iterator[str]:
         yield from (word for value in filter(None, values) for word in (option, str(value)))
 
 
-def _shown(command: str) -> str:
+def _command_for_report(command: str) -> str:
     """Return a user's command as the report shows it: a script's path as it is, and anything else as `...`."""
     is_script = os.path.isfile(command)  # noqa: PTH113 - Path.is_file raises for a very long command
     return command if is_script or not command else "..."

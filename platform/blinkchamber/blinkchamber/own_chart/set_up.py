@@ -59,12 +59,12 @@ def read_corrections(file: Path | None) -> Json:
     return content
 
 
-def as_text(content: Json) -> str:
+def as_yaml(content: Json) -> str:
     """Return a platform file as YAML."""
     return yaml.safe_dump(content, sort_keys=False, width=10_000, allow_unicode=True)
 
 
-class SetUp:
+class ServerSetUp:
     """The servers of one namespace, and of those that the corrections name.
 
     Vault is initialised and unsealed only in a cluster that we have created.
@@ -108,20 +108,21 @@ class SetUp:
         if self._creates_account(content, VAULT):
             vault = self._use_vault(content)
             vault.administrator()  # raises if there is no administrator's token
-            mount = content[VAULT].get("mount", vault_set_up.NAME)
+            mount = content[VAULT].get("mount", vault_set_up.ENGINE_AND_POLICY_NAME)
             lines.append(
-                f"in Vault: the KV engine {mount}, the policy {vault_set_up.NAME}, and a token with that policy"
+                f"in Vault: the KV engine {mount}, the policy {vault_set_up.ENGINE_AND_POLICY_NAME}, "
+                "and a token with that policy"
             )
-            lines.append(f"the Secret {vault.part.namespace}/{vault_set_up.ACCOUNT}")
+            lines.append(f"the Secret {vault.part.namespace}/{vault_set_up.ACCOUNT_SECRET}")
         if self._creates_account(content, IDENTITY):
-            part = _part(content, IDENTITY)
+            part = _parse_entry(content, IDENTITY)
             lines.append(
-                f"in ZITADEL, as the administrator in {zitadel.administrator(self._api, part).source}: "
-                f"{zitadel.USERS} test users, a project with an application, "
+                f"in ZITADEL, as the administrator in {zitadel.find_administrator(self._api, part).source}: "
+                f"{zitadel.USER_COUNT} test users, a project with an application, "
                 f"and a machine user whose token can log in as anyone, "
                 f"until `chaosblink disallow` or for {zitadel.TOKEN_DAYS} days"
             )
-            lines.append(f"the Secret {part.namespace}/{zitadel.ACCOUNT}")
+            lines.append(f"the Secret {part.namespace}/{zitadel.ACCOUNT_SECRET}")
         return lines
 
     def platform(self) -> Json:
@@ -130,7 +131,7 @@ class SetUp:
             content = self._content_with_accounts()
         except (OSError, httpx.HTTPError) as error:
             raise PlatformError(f"a server did not answer during its set-up ({error}); see its pods' logs") from None
-        file_objects.check_objects_exist(self._api, _checked(content))
+        file_objects.check_objects_exist(self._api, _parse_and_check(content))
         return content
 
     def _content_with_accounts(self) -> Json:
@@ -138,20 +139,20 @@ class SetUp:
             sealed.wait_until_open(OPENS_WITHIN_S)  # only then can we guess which Service leads to its leader
         content = self._entries(self._progress)
         if SENTINEL in content and not self._user_has_set(SENTINEL, "master"):
-            content[SENTINEL] |= self._sentinel_master(_part(content, SENTINEL))
+            content[SENTINEL] |= self._sentinel_master(_parse_entry(content, SENTINEL))
         if VAULT in content:
             vault = self._use_vault(content)
             account = vault.account() if self._creates_account(content, VAULT) else {}
-            content[VAULT] = _merged(content[VAULT], account)
+            content[VAULT] = _with_corrections(content[VAULT], account)
             if not self._user_has_set(VAULT, AFTER_START) and (unsealing := vault.after_start()):
-                content[VAULT] = _merged(content[VAULT], unsealing)
+                content[VAULT] = _with_corrections(content[VAULT], unsealing)
                 content[RULES_OFF] = _UNSEALED_BY_US | content.get(RULES_OFF, {})
         if self._creates_account(content, IDENTITY):
-            part = _part(content, IDENTITY)
-            administrator = zitadel.administrator(self._api, part)
+            part = _parse_entry(content, IDENTITY)
+            administrator = zitadel.find_administrator(self._api, part)
             knows_issuer = self._user_has_set(IDENTITY, "issuer")
             content[IDENTITY] |= zitadel.set_up(self._api, part, administrator, knows_issuer)
-            self._progress(f"ZITADEL has {zitadel.USERS} test users, and one has logged in")
+            self._progress(f"ZITADEL has {zitadel.USER_COUNT} test users, and one has logged in")
         return content
 
     def _user_has_set(self, kind: str, key: str) -> bool:
@@ -163,14 +164,14 @@ class SetUp:
         secret = f"chaosblink-{product}"
         if entry.get("secret") != secret or (product == IDENTITY and not self._is_zitadel):
             return False
-        return not stored_secrets.is_the_users(self._api, entry["namespace"], secret)
+        return not stored_secrets.belongs_to_user(self._api, entry["namespace"], secret)
 
     def _sentinel_master(self, sentinels: Part) -> Json:
         """Return the master's name, if the Sentinels' mounted configuration has exactly one."""
         texts = [
             text
             for each in file_objects.selected_members(self._api, sentinels)[:1]
-            for text in pods.mounted(self._api, each)
+            for text in pods.mounted_texts(self._api, each)
         ]
         names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
         return {"master": names.pop()} if len(names) == 1 else {}
@@ -183,7 +184,7 @@ class SetUp:
 
     def _use_vault(self, content: Json) -> vault_set_up.VaultSetUp:
         """Return the one set-up of Vault, which keeps its progress, with the entry as it is now."""
-        part = _part(content, VAULT)
+        part = _parse_entry(content, VAULT)
         self._vault = self._vault or vault_set_up.VaultSetUp(self._api, part, self._progress, self._own_cluster)
         self._vault.part = part
         return self._vault
@@ -199,7 +200,7 @@ class SetUp:
             raise PlatformError(
                 f"no servers to test were found in the namespace {self._namespace}; {why}name them with --platform FILE"
             )
-        _checked(content)
+        _parse_and_check(content)
         progress(f"found {', '.join(kinds)}")
         return content
 
@@ -210,10 +211,12 @@ class SetUp:
         for kind, guess in guesses.items():
             if "secret" in corrected.get(kind, {}):
                 guess.pop("keys", None)  # they are those of the Secret that we had guessed
-        content = _merged(guesses, corrections)
+        content = _with_corrections(guesses, corrections)
         for kind in corrected:
             if kind in content:  # the user may have written an entry for which we had no guess
-                defaults = {"namespace": self._namespace} | ({"secret": vault_set_up.ACCOUNT} if kind == VAULT else {})
+                defaults = {"namespace": self._namespace} | (
+                    {"secret": vault_set_up.ACCOUNT_SECRET} if kind == VAULT else {}
+                )
                 content[kind] = defaults | content[kind]
         return content, left_out
 
@@ -230,7 +233,7 @@ class SetUp:
             is_pooler = group not in discovered  # `with_reasons_to_omit` adds the groups' connection poolers
             if why_omitted and is_pooler and not corrected.get(group.kind):
                 continue
-            guesses[group.kind] = _entry(group)
+            guesses[group.kind] = _proposed_entry(group)
             if why_omitted and group.kind not in corrected:
                 left_out[group.kind] = why_omitted
             if group.kind == IDENTITY:
@@ -254,7 +257,7 @@ class SetUp:
         return in_namespace and (not selector or selects(selector, labels(group.pods[0])))
 
 
-def _entry(group: PodGroup) -> Json:
+def _proposed_entry(group: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
     entry = inventory.proposed_entry(group)
     secret = f"chaosblink-{group.kind}"
@@ -262,16 +265,16 @@ def _entry(group: PodGroup) -> Json:
     return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
 
 
-def _checked(content: Json) -> Parts:
+def _parse_and_check(content: Json) -> Parts:
     """Return the parsed platform file; raise an error if it is invalid."""
     return platform_file.check_content(content, {}, "the guesses with the corrections of --platform", only_read=False)
 
 
-def _part(content: Json, kind: str) -> Part:
+def _parse_entry(content: Json, kind: str) -> Part:
     return Parts({kind: platform_file.normalise_entry(content[kind])})[kind]
 
 
-def _merged(guess: Json, correction: Json) -> Json:
+def _with_corrections(guess: Json, correction: Json) -> Json:
     """Return a mapping with the keys of a correction, at any depth; None removes a key."""
     merged = dict(guess)
     for key, value in correction.items():
@@ -279,5 +282,5 @@ def _merged(guess: Json, correction: Json) -> Json:
             merged.pop(key, None)
         else:
             are_mappings = isinstance(guess.get(key), dict) and isinstance(value, dict)
-            merged[key] = _merged(guess[key], value) if are_mappings else value
+            merged[key] = _with_corrections(guess[key], value) if are_mappings else value
     return merged

@@ -13,9 +13,9 @@ from collections.abc import Iterable
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.kubernetes.api import CORE, Api, NotFound
 
-OURS = {"app.kubernetes.io/managed-by": "chaosblink"}
+OUR_LABEL = {"app.kubernetes.io/managed-by": "chaosblink"}
 """The label of the Secrets that the set-up has created."""
-SERVERS = "servers.json"
+ISSUER_KEY = "servers.json"
 """The key beside a token that says which servers have issued it."""
 _LOCATING_KEYS = ("namespace", "selector", "container", "port", "service", "host", "issuer", "secret", "keys")
 """The keys of an entry that are needed to reach its servers."""
@@ -32,38 +32,38 @@ def read(api: Api, namespace: str, name: str) -> dict[str, str]:
 def store(api: Api, namespace: str, name: str, values: dict[str, str]) -> None:
     """Add or replace these values in a Secret."""
     data = {key: base64.b64encode(value.encode()).decode() for key, value in values.items()}
-    api.put(f"{CORE}/namespaces/{namespace}/secrets", {"metadata": {"name": name, "labels": OURS}, "data": data})
+    api.put(f"{CORE}/namespaces/{namespace}/secrets", {"metadata": {"name": name, "labels": OUR_LABEL}, "data": data})
 
 
-def issued_by(part: Part, **more: str) -> dict[str, str]:
+def issuer_record(part: Part, **more: str) -> dict[str, str]:
     """Return the value with which `issuer_of` finds an entry's servers again."""
     entry = {key: part.written[key] for key in _LOCATING_KEYS if key in part.written}
-    return {SERVERS: json.dumps({part.component: entry | more})}
+    return {ISSUER_KEY: json.dumps({part.component: entry | more})}
 
 
 def issuer_of(values: dict[str, str]) -> Part:
     """Return the entry of the servers that have issued the token among a Secret's values."""
-    [part] = Parts(json.loads(values[SERVERS])).values()
+    [part] = Parts(json.loads(values[ISSUER_KEY])).values()
     return part
 
 
 def namespaces_with(api: Api, name: str) -> list[str]:
     """Return the namespaces in which the set-up has made a Secret of this name."""
-    ours = ",".join(f"{key}={value}" for key, value in OURS.items())
+    ours = ",".join(f"{key}={value}" for key, value in OUR_LABEL.items())
     found = api.ask("list secrets", f"{CORE}/secrets", labelSelector=ours, fieldSelector=f"metadata.name={name}")
     return [each["metadata"]["namespace"] for each in found["items"] if each["metadata"]["name"] == name]
 
 
 def remove(api: Api, namespace: str, name: str, keys: Iterable[str]) -> None:
     """Remove these values from a Secret."""
-    body = {"metadata": {"name": name, "labels": OURS}, "data": dict.fromkeys(keys)}  # a null removes a key
+    body = {"metadata": {"name": name, "labels": OUR_LABEL}, "data": dict.fromkeys(keys)}  # a null removes a key
     api.put(f"{CORE}/namespaces/{namespace}/secrets", body)
 
 
-def is_the_users(api: Api, namespace: str, name: str) -> bool:
+def belongs_to_user(api: Api, namespace: str, name: str) -> bool:
     """Return whether there is such a Secret that the set-up has not made, and so must not change."""
     try:
         found = api.ask(f"get secret {namespace}/{name}", f"{CORE}/namespaces/{namespace}/secrets/{name}")
     except NotFound:
         return False
-    return not OURS.items() <= (found["metadata"].get("labels") or {}).items()
+    return not OUR_LABEL.items() <= (found["metadata"].get("labels") or {}).items()

@@ -13,7 +13,7 @@ from blinkchamber.own_chart import stored_secrets, vault, zitadel
 from chaosblink.instances import PlatformError, one_line, raise_if_any
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable
 
-_KEYS = {zitadel.ACCOUNT: zitadel.TOKEN_KEYS, vault.ACCOUNT: vault.TOKEN_KEYS}
+_KEYS = {zitadel.ACCOUNT_SECRET: zitadel.TOKEN_KEYS, vault.ACCOUNT_SECRET: vault.TOKEN_KEYS}
 """For each Secret, its keys that go with the token. The first has the token itself."""
 
 
@@ -27,7 +27,7 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
             is_revoked_already = keys[0] not in values
             if is_revoked_already:
                 continue
-            if stored_secrets.SERVERS not in values:
+            if stored_secrets.ISSUER_KEY not in values:
                 progress(
                     f"warning: {described_token} cannot be revoked from here; revoke it yourself, or let it expire"
                 )
@@ -38,7 +38,7 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
                 step = "repeat this command, or delete that Secret if its servers are gone"
                 problems.append(f"{described_token} was not revoked: {one_line(error)}; {step}")
             else:
-                stored_secrets.remove(api, namespace, name, (*keys, stored_secrets.SERVERS))
+                stored_secrets.remove(api, namespace, name, (*keys, stored_secrets.ISSUER_KEY))
                 progress(f"revoked {described_token}; `chaosblink set-up` creates a new one")
     raise_if_any(problems)
 
@@ -59,7 +59,7 @@ def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[st
 
 def _revoke(api: Api, name: str, values: dict[str, str], progress: Callable[[str], None]) -> None:
     part = stored_secrets.issuer_of(values)
-    if name == zitadel.ACCOUNT:
+    if name == zitadel.ACCOUNT_SECRET:
         zitadel.revoke(api, part, values)
     else:
         vault.VaultSetUp(api, part, progress, own_cluster=False).revoke(values["token"])

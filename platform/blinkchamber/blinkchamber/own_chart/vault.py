@@ -34,9 +34,13 @@ from chaosblink.products.vault.api import ADMIN_TOKEN, seal_type
 from chaosblink.products.vault.check import Answered, require_success
 from chaosblink.waiting import Timeout, until, wait_or_fail
 
-NAME = "chaosblink"
+ENGINE_AND_POLICY_NAME = "chaosblink"
 """The name of the engine and of the policy."""
-ACCOUNT, ROOT, UNSEAL = "chaosblink-vault", "chaosblink-vault-root", "chaosblink-vault-unseal"
+ACCOUNT_SECRET, ROOT_TOKEN_SECRET, UNSEAL_KEYS_SECRET = (
+    "chaosblink-vault",
+    "chaosblink-vault-root",
+    "chaosblink-vault-unseal",
+)
 """The Secrets with the clients' account, with an administrator's `token`, and with the unseal `keys`, one per line.
 
 They are separate, because a run may read the first and the last.
@@ -45,7 +49,7 @@ TOKEN_KEYS = ("token", ADMIN_TOKEN)
 """The keys of ACCOUNT with the clients' token."""
 JOINS_WITHIN_S = 120.0
 """Seconds in which a server must join the leader."""
-STEP_S = 60.0
+STEP_TIMEOUT_S = 60.0
 """Seconds for a leader to appear or to become ready, and for new servers to become voters."""
 TOKEN_TTL = "168h"
 POLICY = """
@@ -113,8 +117,8 @@ class VaultSetUp:
         self._leader = None
         for server in servers:
             with suppress(OSError, httpx.HTTPError, Answered), self._connect(server) as client:
-                seals[server.instance.name] = _ask(client, "GET", "sys/seal-status")
-                if not seals[server.instance.name]["sealed"] and _leads(client):
+                seals[server.instance.name] = _call_vault(client, "GET", "sys/seal-status")
+                if not seals[server.instance.name]["sealed"] and _is_leader(client):
                     self._leader = server
         return seals
 
@@ -123,23 +127,25 @@ class VaultSetUp:
         if not self._own_cluster:
             return
         with self._connect(server) as client:
-            if is_first and not self._secret(ROOT, "token"):
+            if is_first and not self._secret(ROOT_TOKEN_SECRET, "token"):
                 self._initialise(client, seal)
-                self._progress(f"initialised Vault; its keys are in the Secrets {ROOT} and {UNSEAL}")
+                self._progress(
+                    f"initialised Vault; its keys are in the Secrets {ROOT_TOKEN_SECRET} and {UNSEAL_KEYS_SECRET}"
+                )
             elif not seal["initialized"]:
                 may_unseal = self._leader and self._join(server, client, self._leader, seal)
                 if not may_unseal:
                     return
             if seal_type(seal) == "shamir":  # any other seal opens by itself
-                for key in self._secret(UNSEAL, "keys").split():
-                    _ask(client, "PUT", "sys/unseal", {"key": key})
+                for key in self._secret(UNSEAL_KEYS_SECRET, "keys").split():
+                    _call_vault(client, "PUT", "sys/unseal", {"key": key})
 
     def _initialise(self, client: PodClient, seal: Json) -> None:
         kind = "secret" if seal_type(seal) == "shamir" else "recovery"
-        answer = _ask(client, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
-        self._unsaved = {ROOT: {"token": answer["root_token"]}}
+        answer = _call_vault(client, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
+        self._unsaved = {ROOT_TOKEN_SECRET: {"token": answer["root_token"]}}
         if kind == "secret":
-            self._unsaved[UNSEAL] = {"keys": "\n".join(answer["keys_base64"])}
+            self._unsaved[UNSEAL_KEYS_SECRET] = {"keys": "\n".join(answer["keys_base64"])}
         self._save()
 
     def _save(self) -> None:
@@ -153,7 +159,7 @@ class VaultSetUp:
         name = server.instance.name
         since = self._unjoined_since.setdefault(name, time.monotonic())
         is_raft = seal.get("storage_type") == "raft"
-        joins_by_itself = not is_raft or any("retry_join" in text for text in pods.mounted(self._api, server))
+        joins_by_itself = not is_raft or any("retry_join" in text for text in pods.mounted_texts(self._api, server))
         if time.monotonic() - since > JOINS_WITHIN_S:
             look_at = "its retry_join" if is_raft and joins_by_itself else "its storage"
             raise PlatformError(f"{name} has not joined Vault within {JOINS_WITHIN_S:g} s; check its log and {look_at}")
@@ -162,7 +168,7 @@ class VaultSetUp:
         with self._connect(leader) as at_leader:
             address = f"{at_leader.scheme}://{authority(leader.instance.address, leader.instance.port)}"
             trust = {"leader_ca_cert": at_leader.ca, "leader_tls_servername": at_leader.host} if at_leader.ca else {}
-        _ask(client, "POST", "sys/storage/raft/join", {"leader_api_addr": address, **trust})
+        _call_vault(client, "POST", "sys/storage/raft/join", {"leader_api_addr": address, **trust})
         self._progress(f"joined {name} to Vault, because it has no retry_join")
         return True
 
@@ -206,27 +212,35 @@ class VaultSetUp:
     )
     def account(self) -> Json:
         """Create the engine, the policy and a token; return the entry's keys for them."""
-        mount = self.part.written.get("mount", NAME)
+        mount = self.part.written.get("mount", ENGINE_AND_POLICY_NAME)
         token = self.administrator()
         with self._at_leader() as client:
-            if f"{mount}/" not in _ask(client, "GET", "sys/mounts", token=token)["data"]:
-                _ask(client, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
-            _ask(client, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
-            if earlier := self._secret(ACCOUNT, "token"):
+            if f"{mount}/" not in _call_vault(client, "GET", "sys/mounts", token=token)["data"]:
+                _call_vault(client, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
+            _call_vault(
+                client,
+                "PUT",
+                f"sys/policies/acl/{ENGINE_AND_POLICY_NAME}",
+                {"policy": POLICY.replace("MOUNT", mount)},
+                token,
+            )
+            if earlier := self._secret(ACCOUNT_SECRET, "token"):
                 _revoke(client, earlier)  # now, because `disallow` finds only the token that is in the Secret
-            wanted = {"policies": [NAME], "ttl": TOKEN_TTL, "display_name": NAME}
-            client_token = _ask(client, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
+            wanted = {"policies": [ENGINE_AND_POLICY_NAME], "ttl": TOKEN_TTL, "display_name": ENGINE_AND_POLICY_NAME}
+            client_token = _call_vault(client, "POST", "auth/token/create-orphan", wanted, token)["auth"][
+                "client_token"
+            ]
             values = {
                 "token": client_token,
                 **({CA: client.ca} if client.ca else {}),
-                **stored_secrets.issued_by(self.part),
+                **stored_secrets.issuer_record(self.part),
             }
-            if _ask(client, "GET", "sys/seal-status").get("storage_type") == "raft":
+            if _call_vault(client, "GET", "sys/seal-status").get("storage_type") == "raft":
                 values[ADMIN_TOKEN] = client_token  # its policy also allows reading Raft's state
                 self._until_all_vote(client, client_token)
-        stored_secrets.store(self._api, self.part.namespace, ACCOUNT, values)
-        self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
-        return {"secret": ACCOUNT, "mount": mount, **({"host": client.host} if client.ca else {})}
+        stored_secrets.store(self._api, self.part.namespace, ACCOUNT_SECRET, values)
+        self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT_SECRET} has a token for it")
+        return {"secret": ACCOUNT_SECRET, "mount": mount, **({"host": client.host} if client.ca else {})}
 
     def revoke(self, token: str) -> None:
         """Revoke the clients' token. That needs no administrator."""
@@ -237,15 +251,15 @@ class VaultSetUp:
         """Give autopilot the time to promote new servers. If it does not, conformance says so."""
 
         def all_vote() -> bool:
-            state = _ask(client, "GET", "sys/storage/raft/autopilot/state", token=token)["data"]
+            state = _call_vault(client, "GET", "sys/storage/raft/autopilot/state", token=token)["data"]
             return bool(state["healthy"]) and len(state["voters"]) >= len(self._open_containers)
 
         with suppress(Timeout):
-            until(all_vote, STEP_S if self._own_cluster else 0, "every server votes", every=1.0)
+            until(all_vote, STEP_TIMEOUT_S if self._own_cluster else 0, "every server votes", every=1.0)
 
     def after_start(self) -> Json:
         """Return the entry's keys that unseal a restarted server; none if there is no Secret with unseal keys."""
-        if not self._secret(UNSEAL, "keys"):
+        if not self._secret(UNSEAL_KEYS_SECRET, "keys"):
             return {}
         with self._at_leader() as client:
             assert self._leader
@@ -257,30 +271,36 @@ class VaultSetUp:
         write = f"{program} write -address={client.scheme}://{{address}}{skip_verify}"
         script = f'while read -r key; do printf %s "$key" | {write} sys/unseal key=- || exit; done'
         self._progress("Vault has a Shamir seal, so the suite unseals each server that restarts")
-        return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {AFTER_START_INPUT: f"{UNSEAL}/keys"}}
+        return {
+            AFTER_START: shlex.join(["sh", "-c", script]),
+            "keys": {AFTER_START_INPUT: f"{UNSEAL_KEYS_SECRET}/keys"},
+        }
 
     @contextmanager
     def _at_leader(self) -> Iterator[PodClient]:
-        self.wait_until_open(STEP_S if self._own_cluster else 0)
+        self.wait_until_open(STEP_TIMEOUT_S if self._own_cluster else 0)
         assert self._leader
         with self._connect(self._leader) as client:
             # A new leader refuses requests until it has loaded its engines.
             wait_or_fail(
-                lambda: client.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5
+                lambda: client.http.get("/v1/sys/health").status_code == 200,
+                STEP_TIMEOUT_S,
+                "Vault's leader works",
+                0.5,
             )
             yield client
 
     def _connect(self, server: Member) -> AbstractContextManager[PodClient]:
         host = self.part.written.get("host") or f"{self.part.service_name}.{self.part.namespace}.svc"
-        return pods.opened(self._api, self.part, server, host)
+        return pods.client_of(self._api, self.part, server, host)
 
     def administrator(self) -> str:
         """Return the administrator's token; PlatformError if there is none."""
-        if token := self._secret(ROOT, "token"):
+        if token := self._secret(ROOT_TOKEN_SECRET, "token"):
             return token
         raise PlatformError(
             f"the suite has not initialised this Vault, so it needs a `token` in a Secret in {self.part.namespace}: "
-            f"an administrator's in {ROOT}, or one for the clients in {ACCOUNT}"
+            f"an administrator's in {ROOT_TOKEN_SECRET}, or one for the clients in {ACCOUNT_SECRET}"
         )
 
     def _secret(self, name: str, key: str) -> str:
@@ -289,19 +309,19 @@ class VaultSetUp:
 
 def _revoke(client: PodClient, token: str) -> None:
     try:
-        _ask(client, "POST", "auth/token/revoke-self", token=token)
+        _call_vault(client, "POST", "auth/token/revoke-self", token=token)
     except Answered as refusal:
         if refusal.status != httpx.codes.FORBIDDEN:  # that is the answer to a token that is invalid already
             raise
 
 
-def _leads(client: PodClient) -> bool:
+def _is_leader(client: PodClient) -> bool:
     """Return whether an unsealed server takes writes. One whose storage has no HA always does."""
-    answer = _ask(client, "GET", "sys/leader")
+    answer = _call_vault(client, "GET", "sys/leader")
     return bool(answer.get("is_self") or not answer.get("ha_enabled"))
 
 
-def _ask(client: PodClient, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
+def _call_vault(client: PodClient, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
     headers = {"x-vault-token": token} if token else {}
     answer = require_success(client.http.request(method, f"/v1/{path}", json=body, headers=headers))
     return dict(answer.json()) if answer.content else {}

@@ -35,15 +35,15 @@ from chaosblink.products.identity.server import discovery_path
 from chaosblink.products.identity.trial import MIN_ZITADEL_USERS
 from chaosblink.waiting import wait_or_fail
 
-ACCOUNT = "chaosblink-identity"
+ACCOUNT_SECRET = "chaosblink-identity"
 """The Secret with the test users."""
-TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID)
+TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID_KEY)
 """The keys of that Secret with the token that can log in as anyone, and with its id."""
-USERS = MIN_ZITADEL_USERS
+USER_COUNT = MIN_ZITADEL_USERS
 TOKEN_DAYS = 7
-STEP_S = 120.0
+STEP_TIMEOUT_S = 120.0
 """Seconds for each step of the set-up."""
-TOKEN_FILES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
+TOKEN_FILE_VARIABLES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
 """The variables that name the file in which ZITADEL or its stand-in leaves the first administrator's token."""
 NO_ADMINISTRATOR = (
     "ZITADEL's test users cannot be created, because no Secret in {namespace} has an administrator's token or key. "
@@ -51,7 +51,9 @@ NO_ADMINISTRATOR = (
     "{{Machine: {{Username: iam-admin, Name: Admin}}, MachineKey: {{Type: 1}}}} before the first installation; "
     "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
 )
-_COST = re.compile(r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b")
+_BCRYPT_COST_SETTING = re.compile(
+    r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b"
+)
 """Finds the bcrypt cost in a variable or a configuration file of ZITADEL or its stand-in."""
 _DEFAULT_COST = "14"
 """ZITADEL's own default."""
@@ -66,14 +68,16 @@ class Administrator:
     key: Json = field(default_factory=dict, repr=False)
 
 
-def administrator(api: Api, part: Part) -> Administrator:
+def find_administrator(api: Api, part: Part) -> Administrator:
     """Return the administrator of an entry's servers; PlatformError with the values to set if there is none."""
-    if found := next(_in_secrets(api, part.namespace), None) or next(_in_pods(api, part), None):
+    if found := next(_administrators_in_secrets(api, part.namespace), None) or next(
+        _administrators_in_pods(api, part), None
+    ):
         return found
     raise PlatformError(NO_ADMINISTRATOR.format(namespace=part.namespace))
 
 
-def _in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
+def _administrators_in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
     """Yield tokens, then keys. A token counts only if its Secret's name says `admin`: others may be for anything."""
     listed = api.ask("list secrets", f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type=Opaque")["items"]
     keys = {each["metadata"]["name"]: each.get("data") or {} for each in listed}
@@ -95,13 +99,13 @@ def _is_machine_key(content: object) -> bool:
     return content.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= content.keys()
 
 
-def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
-    """Yield the tokens in the files that the servers' `TOKEN_FILES` name."""
+def _administrators_in_pods(api: Api, part: Part) -> Iterator[Administrator]:
+    """Yield the tokens in the files that the servers' `TOKEN_FILE_VARIABLES` name."""
     for server in file_objects.selected_members(api, part):
         container = next(
             each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.container_name
         )
-        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILES):
+        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILE_VARIABLES):
             with suppress(PlatformError):
                 token = output_of(
                     api, (server.namespace, server.instance.name, server.container_name), ["cat", str(file)]
@@ -111,43 +115,43 @@ def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
 
 def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
     """Create the application and the users, store their account, and return the entry's keys for it."""
-    server = wait_or_fail(lambda: _ready_server(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
+    server = wait_or_fail(lambda: _ready_server(api, part), STEP_TIMEOUT_S, "a pod of ZITADEL is ready", every=1.0)
     assert server
     issuer = part.written["issuer"]
-    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as client:
+    with pods.client_of(api, part, server, urlsplit(issuer).hostname or "") as client:
         client.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
         if not knows_issuer:
             issuer = _own_issuer(client.http, issuer)
         client.http.headers.update(_headers_for(issuer))
         token = admin.token or wait_or_fail(
             lambda: _token_for(admin.key, client.http, issuer),
-            STEP_S,
+            STEP_TIMEOUT_S,
             f"ZITADEL accepts the key in {admin.source}",
             every=1.0,
         )
-        earlier = stored_secrets.read(api, part.namespace, ACCOUNT)
-        if earlier.get(zitadel_setup.TOKEN_ID):
+        earlier = stored_secrets.read(api, part.namespace, ACCOUNT_SECRET)
+        if earlier.get(zitadel_setup.TOKEN_ID_KEY):
             _revoke(client.http, earlier)  # now, because `disallow` finds only the token that is in the Secret
-        setup = zitadel_setup.guest_setup(client.http, token, STEP_S)
-        user_names, password = _users(api, part.namespace)
-        account = setup.run(user_names, password, zitadel_setup.in_days(TOKEN_DAYS))
-    if account[zitadel_setup.TOKEN_ID]:  # only a token with an id can be revoked later
-        account |= stored_secrets.issued_by(part, issuer=issuer)
+        setup = zitadel_setup.setup_for_user_chart(client.http, token, STEP_TIMEOUT_S)
+        user_names, password = _ensure_user_credentials(api, part.namespace)
+        account = setup.run(user_names, password, zitadel_setup.timestamp_in_days(TOKEN_DAYS))
+    if account[zitadel_setup.TOKEN_ID_KEY]:  # only a token with an id can be revoked later
+        account |= stored_secrets.issuer_record(part, issuer=issuer)
     if client.ca:
         account[CA] = client.ca
-    stored_secrets.store(api, part.namespace, ACCOUNT, account)
-    cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *pods.mounted(api, server)])
-    return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: cost}
+    stored_secrets.store(api, part.namespace, ACCOUNT_SECRET, account)
+    cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_environment_lines(server), *pods.mounted_texts(api, server)])
+    return {"secret": ACCOUNT_SECRET, "issuer": issuer, BCRYPT_COST: cost}
 
 
-def _variables(server: Member) -> list[str]:
+def _environment_lines(server: Member) -> list[str]:
     containers = (server.pod or {})["spec"]["containers"]
     return [f"{each['name']}={each.get('value')}" for container in containers for each in container.get("env") or []]
 
 
 def bcrypt_cost(settings: list[str]) -> str:
     """Return the cost of the password hash in the first of these variables and files that sets it."""
-    return next((found[1] for found in map(_COST.search, settings) if found), _DEFAULT_COST)
+    return next((found[1] for found in map(_BCRYPT_COST_SETTING.search, settings) if found), _DEFAULT_COST)
 
 
 def revoke(api: Api, part: Part, values: dict[str, str]) -> None:
@@ -155,14 +159,14 @@ def revoke(api: Api, part: Part, values: dict[str, str]) -> None:
     if not (server := _ready_server(api, part)):
         raise PlatformError("no pod of ZITADEL is ready")
     issuer = part.written["issuer"]
-    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as client:
+    with pods.client_of(api, part, server, urlsplit(issuer).hostname or "") as client:
         client.http.headers.update(_headers_for(issuer))
         _revoke(client.http, values)
 
 
 def _revoke(http: httpx.Client, values: dict[str, str]) -> None:
     try:
-        zitadel_setup.revoke(http, *(values[key] for key in TOKEN_KEYS))
+        zitadel_setup.revoke_token(http, *(values[key] for key in TOKEN_KEYS))
     except zitadel_setup.Refused as refusal:
         raise PlatformError(f"ZITADEL does not revoke its token: {refusal}") from None
 
@@ -182,7 +186,12 @@ def _own_issuer(http: httpx.Client, guess: str) -> str:
     """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
     what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
     return str(
-        wait_or_fail(lambda: zitadel_setup.json_of(http.get(discovery_path(guess)))["issuer"], STEP_S / 4, what, 1.0)
+        wait_or_fail(
+            lambda: zitadel_setup.json_or_raise(http.get(discovery_path(guess)))["issuer"],
+            STEP_TIMEOUT_S / 4,
+            what,
+            1.0,
+        )
     )
 
 
@@ -196,16 +205,16 @@ def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
         "scope": "openid urn:zitadel:iam:org:project:id:zitadel:aud",
         "assertion": jwt.encode({"alg": "RS256", "kid": key["keyId"]}, claims, jwk.RSAKey.import_key(key["key"])),
     }
-    return str(zitadel_setup.json_of(http.post("/oauth/v2/token", data=form))["access_token"])
+    return str(zitadel_setup.json_or_raise(http.post("/oauth/v2/token", data=form))["access_token"])
 
 
-def _users(api: Api, namespace: str) -> tuple[list[str], str]:
+def _ensure_user_credentials(api: Api, namespace: str) -> tuple[list[str], str]:
     """Return the users' names and their password. New ones are stored first, so that a second attempt continues."""
-    values = stored_secrets.read(api, namespace, ACCOUNT)
+    values = stored_secrets.read(api, namespace, ACCOUNT_SECRET)
     if not {"username", "password"} <= values.keys():
         batch = secrets.token_hex(3)
-        names = "\n".join(f"chaosblink-{batch}-{number}@chaosblink.test" for number in range(USERS))
+        names = "\n".join(f"chaosblink-{batch}-{number}@chaosblink.test" for number in range(USER_COUNT))
         # The suffix gives the password each kind of character that ZITADEL's policy demands.
         values = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}
-        stored_secrets.store(api, namespace, ACCOUNT, values)
+        stored_secrets.store(api, namespace, ACCOUNT_SECRET, values)
     return values["username"].splitlines(), values["password"]

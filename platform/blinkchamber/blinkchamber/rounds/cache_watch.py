@@ -14,7 +14,7 @@ from typing import Any
 
 import redis
 
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.redis import Redis
 from chaosblink.history import Event, append_records
 from chaosblink.platforms import Target
@@ -25,27 +25,27 @@ PROMISE = "zitadel-uses-its-cache"
 """The promise that is judged by this recording, and only in runs that have it."""
 EVERY_S, ENDS_WITHIN_S = 0.25, 60.0
 """Seconds between two looks at Redis' clients, and for the last one."""
-NAMED = "zitadel:"
+CONNECTION_NAME_PREFIX = "zitadel:"
 """Begins the name of a node's connections, followed by its instance (platform/chart/files/identity/zitadel.py)."""
 
 
 @contextmanager
-def watched(target: Target, component: str, folder: Path) -> Iterator[None]:
+def recording_cache_use(target: Target, component: str, folder: Path) -> Iterator[None]:
     """Record the use of the cache during the block, if Redis is the component under fault and ZITADEL itself runs."""
-    if component != Redis.name or not runs_program(target.settings):
+    if component != Redis.name or not runs_real_zitadel(target.settings):
         yield
         return
     nodes = [each.name for each in target.instances("identity")]
 
     def record() -> None:
-        using = _using(target)
+        using = _nodes_using_cache(target)
         append_records(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
 
     with repeating_in_background(record, EVERY_S, ends_within=ENDS_WITHIN_S):
         yield
 
 
-def _using(target: Target) -> list[str]:
+def _nodes_using_cache(target: Target) -> list[str]:
     """Return the nodes that have run a script on the cache's master within the last second; none if it cannot serve.
 
     Reading an entry also renews its lifetime, so it fails on a master that refuses writes for lack of a replica.
@@ -61,4 +61,6 @@ def _using(target: Target) -> list[str]:
         return []
     # ZITADEL reaches its cache through Lua scripts.
     names = {each["name"] for each in clients if each["idle"] == "0" and each["cmd"] in ("eval", "evalsha")}
-    return sorted(name.removeprefix(NAMED) for name in names if name.startswith(NAMED))
+    return sorted(
+        name.removeprefix(CONNECTION_NAME_PREFIX) for name in names if name.startswith(CONNECTION_NAME_PREFIX)
+    )

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.clients import routes
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import runs_real_zitadel
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
@@ -26,16 +26,18 @@ from chaosblink.recording.files import EVENT_READS, METRICS
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
-MOVER = "blinkchamber.cluster.move_to_worker"
+MOVE_CONTROL_MODULE = "blinkchamber.cluster.move_to_worker"
 """The control that moves victims away from the control plane."""
 MOVED_WITHIN_S, ENDED_WITHIN_S = 600.0, 60.0
 """Seconds for a move, and then for its process to end."""
-EVENT_INTERVAL, EVENT_DEADLINE = 200, 20000
+EVENT_INTERVAL_MS, EVENT_DEADLINE_MS = 200, 20000
 """Milliseconds between two events, and for which the delivery of each is awaited."""
-EDGE_PATHS = dict.fromkeys(("vault/persistent", "vault/fresh", "postgresql/persistent", "postgresql/fresh"), 100)
+EDGE_PATH_INTERVALS_MS = dict.fromkeys(
+    ("vault/persistent", "vault/fresh", "postgresql/persistent", "postgresql/fresh"), 100
+)
 """All paths through the edge besides logins and its Redis entrance, at most as often as in that store's own
 experiments."""
-NODE_PATHS = {
+NODE_PATH_INTERVALS_MS = {
     **dict.fromkeys(("postgresql/persistent", "postgresql/fresh", "vault/persistent", "vault/fresh"), 100),
     **{f"redis-{number}/{kind}": 100 for number in (1, 2, 3) for kind in ("persistent", "read")},
 }
@@ -45,11 +47,11 @@ NODE_PATHS = {
 def special_paths(component: str, whole_node: bool = False) -> list[PathSpec]:
     """Return the paths that measure a fault of a node, the event relay or the edge; none for other components."""
     if whole_node:
-        return [PathSpec(path, interval, DEADLINE) for path, interval in NODE_PATHS.items()]
+        return [PathSpec(path, interval, DEADLINE) for path, interval in NODE_PATH_INTERVALS_MS.items()]
     if component == "eventrelay":
-        return [PathSpec("eventrelay/persistent", EVENT_INTERVAL, EVENT_DEADLINE)]
+        return [PathSpec("eventrelay/persistent", EVENT_INTERVAL_MS, EVENT_DEADLINE_MS)]
     if component == "edge":
-        through = {**EDGE_PATHS, f"{EDGE_REDIS}/fresh": 50}
+        through = {**EDGE_PATH_INTERVALS_MS, f"{EDGE_REDIS}/fresh": 50}
         return [PathSpec(path, interval, DEADLINE) for path, interval in through.items()]
     return []
 
@@ -81,7 +83,7 @@ class PlatformExtras(Extras):
 
     def cores_under_load(self) -> float:
         """Return the cores that the servers need under the usual load: more with ZITADEL than with our imitation."""
-        return 0.8 if runs_program(self.target.settings) else 0.45
+        return 0.8 if runs_real_zitadel(self.target.settings) else 0.45
 
     def services(self) -> Services:
         """Return the addresses and accounts of all services, including the test users' logins and mail."""
@@ -96,9 +98,9 @@ class PlatformExtras(Extras):
         PlatformError if a move fails.
         """
         providers = [control.get("provider", {}) for control in controls]
-        moves = [each for each in providers if each.get("module") == MOVER]
+        moves = [each for each in providers if each.get("module") == MOVE_CONTROL_MODULE]
         for provider in moves:
-            command = [sys.executable, "-P", "-m", MOVER, json.dumps(provider.get("arguments", {}))]
+            command = [sys.executable, "-P", "-m", MOVE_CONTROL_MODULE, json.dumps(provider.get("arguments", {}))]
             folder.mkdir(exist_ok=True)
             self._move(command, folder / "moves.log")
         return bool(moves)
@@ -115,9 +117,11 @@ class PlatformExtras(Extras):
         """Record logins through ZITADEL's forms, and its use of the cache, during the block."""
         from blinkchamber.rounds import cache_watch, forms_watch
 
-        has_forms = runs_program(self.target.settings)
-        forms = forms_watch.watched(routes.login_route(self.target), folder) if has_forms else nullcontext()
-        with forms, cache_watch.watched(self.target, component, folder):
+        has_forms = runs_real_zitadel(self.target.settings)
+        forms = (
+            forms_watch.recording_form_logins(routes.login_route(self.target), folder) if has_forms else nullcontext()
+        )
+        with forms, cache_watch.recording_cache_use(self.target, component, folder):
             yield
 
     def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
@@ -125,12 +129,12 @@ class PlatformExtras(Extras):
 
         `writers` is the configuration of the round's clients.
         """
-        from blinkchamber.clients.events import event_reads
-        from blinkchamber.rounds.monitored import monitored
+        from blinkchamber.clients.events import read_events_of_round
+        from blinkchamber.rounds.monitored import read_monitoring
 
         folder = Path(writers.folder)
-        append_records(folder / METRICS, monitored(self.target, experiment, since))
+        append_records(folder / METRICS, read_monitoring(self.target, experiment, since))
         if component == "eventrelay":
-            append_records(folder / EVENT_READS, event_reads(self.target, writers, since))
+            append_records(folder / EVENT_READS, read_events_of_round(self.target, writers, since))
         for instance in writers.instances:
             (folder / "logs" / f"{instance.name}.log").touch()

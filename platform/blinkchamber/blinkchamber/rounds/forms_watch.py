@@ -29,7 +29,7 @@ _PAUSE_S, _WITHIN_S = 5.0, 10.0
 
 
 @contextmanager
-def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
+def recording_form_logins(route: LoginRoute, folder: Path) -> Iterator[None]:
     """Record a login before the block, one after each pause during it, and one at its end."""
     users = itertools.cycle(seeded_people(route))
     proxy_addresses = turns(route.address)  # each login starts with another one

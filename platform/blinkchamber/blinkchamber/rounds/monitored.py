@@ -17,7 +17,7 @@ STEP_S = 5
 """Seconds between samples, as in Prometheus."""
 
 
-def monitored(target: Target, experiment: str, since: float) -> list[Event]:
+def read_monitoring(target: Target, experiment: str, since: float) -> list[Event]:
     """Return alerts and samples since a moment (Unix time), timed by this machine's monotonic clock.
 
     The first event says whether monitoring is deployed; its `why` names data that could not be read.

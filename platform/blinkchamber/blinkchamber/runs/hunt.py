@@ -34,9 +34,9 @@ from chaosblink.runs import run_folder
 from chaosblink.runs.run import BROKEN, open_session
 
 Progress = Callable[[str], None]
-LATEST_S = 0.5
+MAX_RANDOM_DELAY_S = 0.5
 """After every stage was hit at once, each further attempt comes up to this many seconds later."""
-PRECISION_S = 0.05
+SWEEP_PRECISION_S = 0.05
 """A sweep has found its moment once it knows it this precisely; a failover varies by more."""
 
 
@@ -73,15 +73,15 @@ Attempts = Generator[Attempt, bool, None]
 """Yields attempts, and is told after each whether the old leader was replaced."""
 
 
-def through_stages(experiments: list[Experiment], rng: random.Random) -> Attempts:
+def attempts_at_each_stage(experiments: list[Experiment], rng: random.Random) -> Attempts:
     """Yield every experiment at each of its stages, and then the same again and again with random delays."""
     undelayed = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
     for turn in itertools.count():
         for attempt in rng.sample(undelayed, len(undelayed)):
-            yield replace(attempt, delay_s=round(rng.uniform(0, LATEST_S), 3)) if turn else attempt
+            yield replace(attempt, delay_s=round(rng.uniform(0, MAX_RANDOM_DELAY_S), 3)) if turn else attempt
 
 
-def sweep(name: str, rng: random.Random) -> Attempts:
+def attempts_of_sweep(name: str, rng: random.Random) -> Attempts:
     """Narrow in on the length of a fault after which the old leader is replaced, then try lengths close to it."""
     # The leader survives a fault of `short_s` seconds, and is replaced after one of `long_s`.
     # First double the length until the leader is replaced. The stage STAGE_ELAPSED means: a time after the fault.
@@ -97,7 +97,7 @@ def sweep(name: str, rng: random.Random) -> Attempts:
         short_s = long_s
         long_s = min(2 * long_s, STAGE_TIMEOUT_S)
     # Then bisect.
-    while long_s - short_s > PRECISION_S:
+    while long_s - short_s > SWEEP_PRECISION_S:
         middle_s = round((short_s + long_s) / 2, 3)
         was_replaced = yield Attempt(name, STAGE_ELAPSED, middle_s)
         if was_replaced:
@@ -105,7 +105,7 @@ def sweep(name: str, rng: random.Random) -> Attempts:
         else:
             short_s = middle_s
     while True:
-        nearby_s = long_s + rng.uniform(-LATEST_S, LATEST_S)
+        nearby_s = long_s + rng.uniform(-MAX_RANDOM_DELAY_S, MAX_RANDOM_DELAY_S)
         yield Attempt(name, STAGE_ELAPSED, round(min(max(0.0, nearby_s), STAGE_TIMEOUT_S), 3))
 
 
@@ -137,19 +137,21 @@ def hunt(
         raise PlatformError(f"{NEEDS_LOCAL}: use --target local")
     outcomes: list[Outcome] = []
     with running_platform(name, overrides, keep, progress) as target:
-        usable = _usable(experiments, target, sweeping, progress)
-        attempts = sweep(usable[0].name, rng) if sweeping else through_stages(usable, rng)
+        usable = _usable_experiments(experiments, target, sweeping, progress)
+        attempts = attempts_of_sweep(usable[0].name, rng) if sweeping else attempts_at_each_stage(usable, rng)
         progress(f"hunting in {store} for {budget_s:g} s, seed {options.seed}")
         try:
             for outcome in _run_attempts(target, attempts, rng, deadline):
                 outcomes.append(outcome)
-                progress(f"{outcome.attempt}: {_result(outcome)}")
+                progress(f"{outcome.attempt}: {_describe_outcome(outcome)}")
         finally:
-            click.echo("\n".join(summary(outcomes, [] if sweeping else usable)))
+            click.echo("\n".join(summary_lines(outcomes, [] if sweeping else usable)))
     return BROKEN if any(each.finds for each in outcomes) else 0
 
 
-def _usable(experiments: list[Experiment], target: Target, sweeping: bool, progress: Progress) -> list[Experiment]:
+def _usable_experiments(
+    experiments: list[Experiment], target: Target, sweeping: bool, progress: Progress
+) -> list[Experiment]:
     """Return the experiments that can run here; a sweep needs one whose fault ends at the stage."""
     usable = []
     refused = resolver.resolve_on_platform(target, experiments, Options()).refusals
@@ -204,7 +206,7 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     return outcome
 
 
-def _result(outcome: Outcome) -> str:
+def _describe_outcome(outcome: Outcome) -> str:
     if outcome.finds:
         return "FOUND " + ", ".join(each.promise for each in outcome.finds)
     late = [each.promise for each in outcome.verdicts if each.verdict == "not timed"]
@@ -212,7 +214,7 @@ def _result(outcome: Outcome) -> str:
     return f"nothing found; {leader}" + (f"; not timed here: {', '.join(late)}" if late else "")
 
 
-def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
+def summary_lines(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
     """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command."""
     with_finds = [each for each in outcomes if each.finds]
     yield f"\nattempts: {len(outcomes)}, finds: {len(with_finds)}"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.cluster.target import state_of
+from blinkchamber.cluster.target import cluster_state_folder
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import selected_context
 from chaosblink.recording import circumstances
@@ -26,7 +26,7 @@ _FRESH_H = 2
 """Hours for which a result may join a run. An older one may be about another release."""
 
 
-def stored(file: Path) -> list[Verdict]:
+def read_verdicts(file: Path) -> list[Verdict]:
     """Return the verdicts in a file; none if it does not exist."""
     try:
         return read_if_there(file)
@@ -37,7 +37,11 @@ def stored(file: Path) -> list[Verdict]:
 def store(folder: Path, verdicts: list[Verdict]) -> None:
     """Add verdicts to those in a folder. An earlier failure stays, and a skipped test replaces nothing."""
     new_outcomes = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
-    kept = [each for each in stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in new_outcomes]
+    kept = [
+        each
+        for each in read_verdicts(folder / CONFORMANCE)
+        if each.verdict == "fail" or each.promise not in new_outcomes
+    ]
     for each in kept:
         if each.verdict == "fail" and new_outcomes.get(each.promise) != "fail":
             click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
@@ -46,12 +50,12 @@ def store(folder: Path, verdicts: list[Verdict]) -> None:
     write(folder / CONFORMANCE, together)
 
 
-def store_absence(run: Path, command: str, why: str) -> None:
+def fail_for_absence(run: Path, command: str, why: str) -> None:
     """Fail a run because it lacks the tests of this command."""
     circumstances.fail(run, circumstances.RunFailure(f"{command}-included", f"The report includes {command}", why))
 
 
-def remember(name: str, command: str, folder: Path | None) -> None:
+def remember_latest(name: str, command: str, folder: Path | None) -> None:
     """Note the folder of a command's latest result on a cluster, or that there is none."""
     link = _link(name, command)
     link.unlink(missing_ok=True)
@@ -69,9 +73,9 @@ def latest(name: str, commands: Iterable[str]) -> dict[str, Path | None]:
 def move_into(run: Path, results: Mapping[str, Path | None]) -> None:
     """Add these results to a run, and remove their folders unless they are signed. A missing result fails the run."""
     for command, folder in results.items():
-        if not folder or not (verdicts := stored(folder / CONFORMANCE)):
+        if not folder or not (verdicts := read_verdicts(folder / CONFORMANCE)):
             why = f"`chaosblink {command}` left no result on this cluster in the {_FRESH_H} hours before the run"
-            store_absence(run, command, why)
+            fail_for_absence(run, command, why)
             continue
         store(run, verdicts)
         for failure in circumstances.read(folder).failures:
@@ -82,7 +86,7 @@ def move_into(run: Path, results: Mapping[str, Path | None]) -> None:
 
 
 def _link(name: str, command: str) -> Path:
-    return state_of(selected_context(name)) / f"latest-{command}"
+    return cluster_state_folder(selected_context(name)) / f"latest-{command}"
 
 
 def _is_fresh(link: Path) -> bool:

@@ -24,18 +24,25 @@ from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.system.locations import ROOT
 
-_FAILOVER = {
+_EXPERIMENT_BY_FAILOVER_FILE = {
     "suites/identity/test_failover.py": "identity-node-kill",
     "suites/postgresql/test_failover.py": "postgresql-primary-kill",
     "suites/redis/test_failover.py": "redis-master-kill",
     "suites/vault/test_failover.py": "vault-leader-kill",
 }
 """Our tests of failovers, and the experiment of each file."""
-SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py", *_FAILOVER)
+SHIPPED_PATTERNS = (
+    "test_conformance*.py",
+    "findings/*",
+    "procedures/*",
+    "test_promises.py",
+    "*/test_soak.py",
+    *_EXPERIMENT_BY_FAILOVER_FILE,
+)
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""
 SESSION = pytest.StashKey[Any]()
 """The current run. The engine's plugin, which must work without this package, reads `ENCLOSING_RUN`."""
-INTERRUPTED = 130
+INTERRUPTED_EXIT_CODE = 130
 
 
 class _Run:
@@ -56,7 +63,7 @@ class _Run:
         self.interrupted = isinstance(excinfo.value, KeyboardInterrupt)
 
 
-def try_files(
+def run_pytest(
     files: Iterable[Path], options: Iterable[str], plugins: Iterable[object] = (), session: object = None
 ) -> int:
     """Run pytest on test files and return its exit code, 130 when it was interrupted."""
@@ -65,23 +72,25 @@ def try_files(
     fixed += ["--import-mode=importlib", "-p", "no:cacheprovider", "-W", "ignore::pytest.PytestAssertRewriteWarning"]
     run = _Run(session)
     code = int(pytest.main([*map(str, files), *fixed, *options], plugins=[run, *plugins]))
-    return INTERRUPTED if run.interrupted else code
+    return INTERRUPTED_EXIT_CODE if run.interrupted else code
 
 
-def own() -> list[Path]:
+def users_test_files() -> list[Path]:
     """Return the test files that users have added."""
     files = {*SUITES.rglob("test_*.py"), *SUITES.rglob("*_test.py")}
-    return sorted(path for path in files if not any(path.match(pattern) for pattern in SHIPPED))
+    return sorted(path for path in files if not any(path.match(pattern) for pattern in SHIPPED_PATTERNS))
 
 
 def try_own(session: object) -> int:
     """Run our tests of failovers and the users' own on the current run's rounds; return 0 unless one failed."""
     if PYTEST_PID_VARIABLE in os.environ:  # the pytest that started this run chooses the tests
         return 0
-    files = [*_failover_files(session), *own()]
+    files = [*_failover_files(session), *users_test_files()]
     if not files:
         return 0
-    code = try_files(files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session)
+    code = run_pytest(
+        files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session
+    )
     _tie_to_promises(session)
     return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code
 
@@ -90,12 +99,18 @@ def _failover_files(session: Any) -> list[Path]:
     """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
     if os.environ.get(DESCRIPTION) or os.environ.get(TARGET_VARIABLE, "local") not in ("local", "kind", "kubernetes"):
         return []
-    return [ROOT / file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"pass", "fail"}]
+    return [
+        ROOT / file
+        for file, name in _EXPERIMENT_BY_FAILOVER_FILE.items()
+        if _verdicts(session, name) & {"pass", "fail"}
+    ]
 
 
 def _tie_to_promises(session: Any) -> None:
     """Mark those of our failed tests whose experiment has broken a promise, so that a failure is listed only once."""
-    files = [file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"fail", "unknown"}]
+    files = [
+        file for file, name in _EXPERIMENT_BY_FAILOVER_FILE.items() if _verdicts(session, name) & {"fail", "unknown"}
+    ]
     results = own_tests.read(session.folder)
     tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
     if tied:

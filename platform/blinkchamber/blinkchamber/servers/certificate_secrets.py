@@ -17,11 +17,11 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, NotFound
 from chaosblink.platforms.kubernetes.changes import restart_workload
 
-PLACES = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
+SECRET_BY_SERVER = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
 """Namespace and name of each server's Secret."""
 
 
-class Secrets:
+class SecretStore:
     """The certificates of a cluster. The protocol `certificates.CertificateStore` documents its members."""
 
     look_s = 15.0
@@ -32,7 +32,9 @@ class Secrets:
         self._api = api
 
     def trusted(self) -> list[x509.Certificate]:
-        return x509.load_pem_x509_certificates(self._api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
+        return x509.load_pem_x509_certificates(
+            self._api.config_map(names.NAMESPACE, chart_names.CA_CONFIG_MAP)["ca.crt"].encode()
+        )
 
     def trust(self, authorities: list[x509.Certificate]) -> None:
         """Make every server trust exactly these CAs.
@@ -42,20 +44,22 @@ class Secrets:
         """
         pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
         for server in self.certificates():
-            generated.put_secret(self._api, *PLACES[server], {"ca.crt": pem}, generated.TLS)
+            generated.put_secret(self._api, *SECRET_BY_SERVER[server], {"ca.crt": pem}, generated.TLS_SECRET_TYPE)
         generated.put_webhook_ca(self._api, base64.b64encode(pem).decode())
-        cert_manager.trust(self._api, pem)
+        cert_manager.make_issuers_trust(self._api, pem)
         for namespace in generated.SECRETS_BY_NAMESPACE:
             generated.put_ca(self._api, namespace, pem.decode())
         with suppress(NotFound):
-            restart_workload(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)
+            restart_workload(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR_DEPLOYMENT)
 
     def certificates(self) -> dict[str, x509.Certificate]:
         by_server = {}
-        for server, place in PLACES.items():
+        for server, place in SECRET_BY_SERVER.items():
             with suppress(NotFound):
                 by_server[server] = x509.load_pem_x509_certificate(self._api.secret(*place)["tls.crt"])
         return by_server
 
     def install(self, server: str, certificate: bytes, key: bytes) -> None:
-        generated.put_secret(self._api, *PLACES[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS)
+        generated.put_secret(
+            self._api, *SECRET_BY_SERVER[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS_SECRET_TYPE
+        )

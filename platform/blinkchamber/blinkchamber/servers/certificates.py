@@ -55,7 +55,7 @@ class CertificateStore(Protocol):
         """Give a server its next certificate."""
 
 
-class Folders:
+class FolderStore:
     """On a local platform each server has a folder, and the suite its own copy of the CA."""
 
     look_s = 2.0
@@ -72,7 +72,7 @@ class Folders:
         """Write every server's CA file. The test suite's copy comes last, because `trusted` reads it."""
         pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
         for file in (*self._state.glob("instances/*/tls/ca.crt"), self._state / "ca.crt"):
-            replace(file, pem)
+            replace_file(file, pem)
 
     def certificates(self) -> dict[str, x509.Certificate]:
         files = sorted(self._state.glob("instances/*/tls/tls.crt"))
@@ -82,10 +82,10 @@ class Folders:
         """Write the certificate last, because servers watch that file."""
         folder = self._state / "instances" / server / "tls"
         for name, text in {"tls.key": key, "tls.pem": certificate + key, "tls.crt": certificate}.items():
-            replace(folder / name, text)
+            replace_file(folder / name, text)
 
 
-def replace(file: Path, text: bytes) -> None:
+def replace_file(file: Path, text: bytes) -> None:
     """Replace a file atomically and keep its owner and mode."""
     old = file.stat()
     part = file.with_name(f"{file.name}.new")
@@ -97,7 +97,7 @@ def replace(file: Path, text: bytes) -> None:
     part.replace(file)
 
 
-class Tolerant(HTTPAdapter):
+class ExpiryIgnoringAdapter(HTTPAdapter):
     """Also accepts expired certificates of the platform's CA, because this connection renews them."""
 
     def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
@@ -107,7 +107,7 @@ class Tolerant(HTTPAdapter):
         super().init_poolmanager(*arguments, **options, ssl_context=context)
 
 
-class Signer:
+class VaultSigner:
     """Vault's PKI engine, at the first server that answers."""
 
     def __init__(self, servers: list[str], ca_file: str, password: str, hours: float) -> None:
@@ -134,20 +134,20 @@ class Signer:
         """Create another CA, which signs nothing yet."""
         name = f"BlinkChaos CA of {datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}"
         answer = self._write(
-            "root/rotate/internal", common_name=name, issuer_name=_reference(name), ttl="87600h", key_type="ec"
+            "root/rotate/internal", common_name=name, issuer_name=_issuer_id(name), ttl="87600h", key_type="ec"
         )
         return x509.load_pem_x509_certificate(answer["certificate"].encode())
 
     def sign_by(self, authority: x509.Certificate) -> None:
         """Make a CA that was created here the issuer of all new certificates."""
         (name,) = authority.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-        self._write("root/replace", default=_reference(str(name.value)))
+        self._write("root/replace", default=_issuer_id(str(name.value)))
 
     def _write(self, path: str, **body: str) -> dict[str, Any]:
         """Return Vault's answer; ConnectionError if no server answers."""
         for server in self._servers:
             client = hvac.Client(f"https://{server}:8200", token="", cert=(), verify=self._ca_file, timeout=5)
-            client.session.mount("https://", Tolerant())
+            client.session.mount("https://", ExpiryIgnoringAdapter())
             try:
                 client.auth.approle.login(role_id="certificates", secret_id=self._password)
                 answer: dict[str, Any] = client.write_data(f"pki/{path}", data=body)["data"]
@@ -160,7 +160,7 @@ class Signer:
 class Renewal:
     """Takes one step at a time, derived from the files, so that it can continue after any interruption."""
 
-    def __init__(self, store: CertificateStore, signer: Signer) -> None:
+    def __init__(self, store: CertificateStore, signer: VaultSigner) -> None:
         self._store = store
         self._signer = signer
         self._changed_at = time.monotonic()
@@ -177,8 +177,12 @@ class Renewal:
         authorities = self._store.trusted()
         self._certificates = self._store.certificates()
         newest = authorities[-1]
-        old = {name: one for name, one in self._certificates.items() if due(one) or not signed(one, newest)}
-        if due(newest):
+        old = {
+            name: one
+            for name, one in self._certificates.items()
+            if is_due_for_renewal(one) or not is_signed_by(one, newest)
+        }
+        if is_due_for_renewal(newest):
             self.next_authority()
         elif old:
             self._renew(old, authorities)
@@ -214,19 +218,19 @@ class Renewal:
         print(what, flush=True)
 
 
-def _reference(name: str) -> str:
+def _issuer_id(name: str) -> str:
     """Return Vault's id of the CA with this common name."""
     return re.sub(r"\W+", "-", name)
 
 
-def due(certificate: x509.Certificate) -> bool:
+def is_due_for_renewal(certificate: x509.Certificate) -> bool:
     """Return whether two thirds of its lifetime have passed."""
     begins = certificate.not_valid_before_utc
     ends = certificate.not_valid_after_utc
     return datetime.datetime.now(datetime.UTC) >= begins + (ends - begins) * 2 / 3
 
 
-def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
+def is_signed_by(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
     """Return whether this CA signed the certificate."""
     try:
         certificate.verify_directly_issued_by(authority)
@@ -238,11 +242,11 @@ def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
 def store_for(variables: Mapping[str, str]) -> CertificateStore:
     """Return the certificates that a process with this environment manages."""
     if "KUBERNETES_SERVICE_HOST" not in variables:
-        return Folders(Path(variables["TLS"]).parents[2])  # $TLS is STATE/instances/NAME/tls
-    from blinkchamber.servers.certificate_secrets import Secrets
+        return FolderStore(Path(variables["TLS"]).parents[2])  # $TLS is STATE/instances/NAME/tls
+    from blinkchamber.servers.certificate_secrets import SecretStore
     from chaosblink.platforms.kubernetes.api import api_for_this_pod
 
-    return Secrets(api_for_this_pod())
+    return SecretStore(api_for_this_pod())
 
 
 def main() -> None:
@@ -251,7 +255,9 @@ def main() -> None:
     forget_network()
     servers = [server.partition("=")[2] for server in variables["VAULT_SERVERS"].split()]
     password = Path(variables["SECRETS"], "vault-certificates-password").read_text()
-    signer = Signer(servers, f"{variables['TLS']}/ca.crt", password, float(variables.get("CERTIFICATE_HOURS", "24")))
+    signer = VaultSigner(
+        servers, f"{variables['TLS']}/ca.crt", password, float(variables.get("CERTIFICATE_HOURS", "24"))
+    )
     store = store_for(variables)
     renewal = Renewal(store, signer)
     # A handler would not end the wait below if one of the exporter's threads received the signal.

@@ -59,12 +59,12 @@ def test_values_of_a_platform_that_is_up_do_not_change(cli: Cli, platform: str) 
 def test_a_platform_whose_supervisor_died_can_still_be_removed(cli: Cli, tmp_path: Path) -> None:
     """Half dead: what is left of a `chaosblink up` that was killed. Made by hand, without servers."""
     from blinkchamber.local.layout import Layout, load_values
-    from blinkchamber.local.target import state_of, write_record
+    from blinkchamber.local.target import platform_state_folder, write_record
 
     name = f"half-dead-{tmp_path.name[-3:]}".replace("_", "-")
-    state_of(name).mkdir(parents=True)
-    write_record(state_of(name), Layout(name, load_values(), "198.18.250", False), "up")
+    platform_state_folder(name).mkdir(parents=True)
+    write_record(platform_state_folder(name), Layout(name, load_values(), "198.18.250", False), "up")
     assert f"chaosblink down --name {name}" in refused(cli("status", "--name", name))
     assert f"chaosblink down --name {name}" in refused(cli("run", "--name", name))
     assert cli("down", "--name", name).returncode == 0
-    assert not state_of(name).exists()
+    assert not platform_state_folder(name).exists()

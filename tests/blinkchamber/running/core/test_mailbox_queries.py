@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from blinkchamber.chart.description import entrance
+from blinkchamber.chart.description import edge_addresses_and_port
 from blinkchamber.locations import CHART
 from chaosblink.platforms import open_target
 from chaosblink.products.postgresql.libpq import platform_tls_parameters
@@ -38,7 +38,7 @@ def queries(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
 def test_a_lost_name_is_an_error_instead_of_an_empty_result(queries: list[str], platform: str) -> None:
     """An empty result would mean `550 No such user`, and an acknowledged mail would bounce."""
     target = open_target(platform)
-    host, port = entrance(target, "postgresql")
+    host, port = edge_addresses_and_port(target, "postgresql")
     known = {"user": "mail", "dbname": "mail", "password": target.secret("mail-password"), **platform_tls_parameters()}
     with psycopg.connect(host=host, port=port, **known, autocommit=True) as database:
         database.execute("CREATE TEMP TABLE mailboxes (address text, password text, quota bigint, enabled boolean)")

@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 
 from blinkchamber.conformance import exposure
-from blinkchamber.local.target import state_of
+from blinkchamber.local.target import platform_state_folder
 from chaosblink.platforms import open_target
 from chaosblink.runs.run_folder import RUNS
 
@@ -46,7 +46,7 @@ def leaks(content: bytes, secrets: dict[bytes, str]) -> bool:
 
 
 def test_no_secret_in_a_log(platform: str) -> None:
-    assert leaking(platform, files_below(state_of(platform) / "logs")) == []
+    assert leaking(platform, files_below(platform_state_folder(platform) / "logs")) == []
 
 
 def test_no_secret_in_a_run_folder(platform: str) -> None:
@@ -57,9 +57,9 @@ def test_no_secret_in_a_run_folder(platform: str) -> None:
 
 def test_no_secret_in_the_process_list(platform: str) -> None:
     arguments = b"\0".join("\0".join(p.info["cmdline"] or []).encode() for p in psutil.process_iter(["cmdline"]))
-    assert exposure.named_in(arguments, writings(platform)) == []
+    assert exposure.secrets_named_in(arguments, writings(platform)) == []
 
 
 def test_secret_files_are_private(platform: str) -> None:
-    secrets = state_of(platform) / "secrets"
+    secrets = platform_state_folder(platform) / "secrets"
     assert {path.stat().st_mode & 0o777 for path in secrets.iterdir()} == {0o600}

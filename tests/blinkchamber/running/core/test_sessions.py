@@ -7,7 +7,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from blinkchamber.chart.description import entrance
+from blinkchamber.chart.description import edge_addresses_and_port
 from blinkchamber.clients.routes import login_route
 from chaosblink.judgement.checkers import sessions as checker
 from chaosblink.judgement.checkers.finding import Finding
@@ -39,7 +39,7 @@ def test_valid_tokens_work_and_revoked_or_replaced_ones_are_refused(people: Zita
 def test_a_store_that_forgets_is_named(people: ZitadelSessions, platform: str) -> None:
     people.begin()
     target = open_target(platform)
-    host, port = entrance(target, "postgresql")
+    host, port = edge_addresses_and_port(target, "postgresql")
     known = {
         "user": "zitadel",
         "dbname": "zitadel",

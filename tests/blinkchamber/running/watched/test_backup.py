@@ -76,7 +76,7 @@ def test_a_scheduled_copy_does_not_disturb_the_drill(platform: str, monkeypatch:
         return restored(backups, store, moment)
 
     monkeypatch.setattr(Backups, "restored", after_another_copy)
-    assert [drill.right for drill in restore_drill(open_target(platform))] == [True] * 3
+    assert [drill.is_correct for drill in restore_drill(open_target(platform))] == [True] * 3
 
 
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
