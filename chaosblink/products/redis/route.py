@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Self
 
 from chaosblink.clients.spec import Route, Spec
-from chaosblink.instances import ENDPOINT, Service
+from chaosblink.instances import MANAGED_ENDPOINT, Service
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +52,6 @@ class RedisRoute(Route):
             wait=spec.confirmed,
             username=service.value("username"),
             sentinel_username=sentinel.value("username"),
-            managed=service.has(ENDPOINT),
+            managed=service.has(MANAGED_ENDPOINT),
             db=int(service.value("db", "0")),
         )
