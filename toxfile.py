@@ -14,7 +14,7 @@ import pluggy
 
 from chaosblink.system.ownership import give_back_at_exit
 from chaosblink.system.pip_settings import pip_settings
-from chaosblink.system.terminal import ENCODING
+from chaosblink.system.terminal import ENCODING_VARIABLE
 
 OLDEST_PYTHON = (3, 11)
 if sys.version_info < OLDEST_PYTHON:
@@ -79,5 +79,5 @@ for name, value in uv_settings(pip_settings()).items():
         os.environ.setdefault(name, value)
 
 os.environ["TOX_INVOCATION"] = uuid.uuid4().hex  # tox.ini marks the clusters that it creates with this
-os.environ[ENCODING] = sys.stdout.encoding  # tox has every program print UTF-8
+os.environ[ENCODING_VARIABLE] = sys.stdout.encoding  # tox has every program print UTF-8
 give_back_at_exit(Path(__file__).parent)  # what tox makes by sudo, its own files too

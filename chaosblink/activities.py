@@ -70,6 +70,6 @@ def failure_detection_s(round_folder: Path, component: str) -> float:
     """
     try:
         run = run_facts.read_as_stored(round_folder.parents[1])
-        return components.KNOWN[component].detects_in_s(run["settings"][component])
+        return components.SERVER_CLASSES[component].detects_in_s(run["settings"][component])
     except (AttributeError, LookupError, TypeError, ValueError):
         return 0.0

@@ -33,7 +33,7 @@ from chaosblink.injection.driver import rollback
 from chaosblink.injection.round_timeline import GO_VARIABLE, add_event, waiting_file_for
 from chaosblink.platforms import PlatformError, in_cluster, open_target
 from chaosblink.platforms.holding import exclusive_use
-from chaosblink.system.environment import SECRETS
+from chaosblink.system.environment import CARRIED_SECRET_PREFIX
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
@@ -75,7 +75,7 @@ def configure_control(
     """
     with suppress(PlatformError):  # the toolkit would ignore it here, so `before_experiment_control` raises it
         methods.add_steps_in_place(experiment, {} if configuration is None else configuration)
-    component = next((tag for tag in experiment.get("tags") or () if tag in components.KNOWN), None)
+    component = next((tag for tag in experiment.get("tags") or () if tag in components.SERVER_CLASSES), None)
     if component and "steady-state-hypothesis" not in experiment:
         title = f"{component} is redundant, logins succeed"
         provider = {"type": "python", "module": "chaosblink.probes", "func": "steady"}
@@ -203,7 +203,7 @@ def _strings_in(secrets: Any) -> list[str]:
 
 def _all_secrets() -> set[str]:
     """Return every secret of the experiment."""
-    return _secrets | {value for name, value in os.environ.items() if name.startswith(SECRETS)}
+    return _secrets | {value for name, value in os.environ.items() if name.startswith(CARRIED_SECRET_PREFIX)}
 
 
 def _redacted(value: Any) -> Any:

@@ -21,7 +21,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
-from chaosblink.system.redaction import without_known
+from chaosblink.system.redaction import without_known_secrets
 
 Outcome = Literal["ok", "fail", "unknown"]
 """`fail` means that an operation certainly had no effect. After a timeout, its outcome is `unknown`."""
@@ -271,7 +271,7 @@ def append_records(path: Path, records: Iterable[Any]) -> None:
     """Append records (dataclasses of this module) as JSON lines."""
     with path.open("a", encoding="utf-8") as lines:
         for record in records:
-            lines.write(without_known(to_json_line(record)))
+            lines.write(without_known_secrets(to_json_line(record)))
 
 
 def to_json_line(record: Any) -> str:

@@ -122,7 +122,7 @@ def becomes_led(component: str, within: float = 30.0) -> float:
     began = time.monotonic()
 
     def has_one_leader() -> bool:
-        leaders = [each for each in servers.instances() if servers.role(each) in components.LEADING]
+        leaders = [each for each in servers.instances() if servers.role(each) in components.LEADER_ROLES]
         return len(leaders) == 1
 
     with errors_fail_activity():
@@ -160,7 +160,7 @@ def fails_over(component: str, within: float = 30.0) -> bool:
     detects_s = failure_detection_s(Path(os.environ.get(ROUND_VARIABLE, "")), component)
     servers_need_s = min(2 * detects_s, LONGEST_FAILOVER_S)
     has_failed_over = another_leads(component, max(within, FAILOVER_S, servers_need_s))
-    if has_failed_over and (electors := components.KNOWN[component].elected_by):
+    if has_failed_over and (electors := components.SERVER_CLASSES[component].elected_by):
         _until_no_dead_server_is_named(electors, within)
     return has_failed_over
 
@@ -223,7 +223,7 @@ def login_succeeds(within: float | None = None) -> bool:
 
     It is retried for `within` seconds (as `redundant`); every failure is logged. True without an identity.
     """
-    logins = workload.logins(_target())
+    logins = workload.platform_logins(_target())
     try:
         return not logins.offered or until(
             lambda: _try_login(logins), _steady_within_s(within), "a login succeeds", every=0.5
@@ -260,13 +260,13 @@ def _steady_within_s(within: float | None) -> float:
     """Return `within`, or else the seconds that a steady state may take to show on this platform."""
     if within is not None:
         return within
-    runs_in_pods = extras.of(_target()).servers_move
+    runs_in_pods = extras.for_target(_target()).servers_move
     return STEADY_IN_CLUSTER_S if runs_in_pods else STEADY_WITHIN_S
 
 
 def _servers_of(name: str) -> components.Server:
     with errors_fail_activity():
-        return components.of(_target(), name)
+        return components.for_target(_target(), name)
 
 
 def _target() -> Target:

@@ -18,7 +18,7 @@ from locust import User, task
 
 from chaosblink.history import Arrival, ArrivalOutcome, Event, append_records
 from chaosblink.recording.files import ARRIVALS, TIMELINE
-from chaosblink.system.child_process import take_precedence
+from chaosblink.system.child_process import raise_priority
 
 RETRY_AFTER_S = 1.0
 """The mean pause before a person tries again."""
@@ -43,7 +43,7 @@ class Arrivals(User):
         """The requests of a visit, which differ between providers; 0 until a login has succeeded."""
         gc.freeze()  # a collection of everything that was imported would delay arrivals
         if options.precedence:
-            take_precedence()
+            raise_priority()
 
     def on_stop(self) -> None:
         """End the open visits."""

@@ -17,7 +17,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust import FastHttpUser
 from locust.exception import StopTest
 
-from chaosblink.components.tls import CHEAP_CURVE, lenient
+from chaosblink.components.tls import CHEAP_CURVE, without_strict_x509
 from chaosblink.products.identity.login import (
     LoginFailed,
     LoginSteps,
@@ -168,7 +168,7 @@ class IdentityUser(FastHttpUser):
 @cache
 def _shared_context(ca_file: str) -> Any:
     """Return the TLS settings of all users, with the prober's curve. Each connection still makes a full handshake."""
-    context = lenient(gevent.ssl.create_default_context(cafile=ca_file))
+    context = without_strict_x509(gevent.ssl.create_default_context(cafile=ca_file))
     context.set_ecdh_curve(CHEAP_CURVE)
     return context
 

@@ -15,7 +15,7 @@ from ending import finished_first
 from identity_user import IdentityUser, secret, setting
 from locust import task
 
-from chaosblink.components.tls import lenient
+from chaosblink.components.tls import without_strict_x509
 from chaosblink.products.identity import openid
 from chaosblink.products.identity.login import LoginFailed, LoginSteps, Request, Response
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
@@ -76,7 +76,7 @@ def _accounts() -> Iterator[dict[str, str]]:
 @cache
 def _trust() -> Any:
     """Load the system's CAs only once, because that would delay each arrival."""
-    return lenient(gevent.ssl.create_default_context())
+    return without_strict_x509(gevent.ssl.create_default_context())
 
 
 def _ended(answer: Response) -> bool:

@@ -25,7 +25,7 @@ from chaosblink.recording.files import PAGE
 from chaosblink.runs.rates import MAX_LOAD
 from chaosblink.system import subject, terminal, text_files
 from chaosblink.system.digests import slow_digest
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.locations import ROOT
 from chaosblink.system.ownership import give_back_at_exit
 from nightly import baselines, nights, page, parts, results, steps
@@ -93,7 +93,7 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
                 sys.exit(_shard(night, chosen, *options["shard"]))
             sys.exit(_run_and_judge(night, chosen, 0 if options["page_only"] else options["steps"]))
     except OSError as error:
-        raise text_files.unwritten(error.filename or home, error) from None
+        raise text_files.write_error(error.filename or home, error) from None
 
 
 def _check_options(options: dict[str, Any]) -> None:
@@ -131,7 +131,10 @@ def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) 
     commit, new_files = nights.code()
     values = repr(options["overrides"])
     digest = slow_digest(values, commit)
-    tested, names = nights.Tested(commit, subject.current(), size, digest, new_files), [part.name for part in chosen]
+    tested, names = (
+        nights.Tested(commit, subject.current_subject(), size, digest, new_files),
+        [part.name for part in chosen],
+    )
     if options["page_only"] and (night := nights.ended(home / options["name"], tested, names, values)):
         return night
     if not (options["new"] or options["name"]) and (night := nights.unfinished(home, tested, names)):
@@ -206,7 +209,7 @@ def _run_and_judge(night: Night, chosen: list[Part], most_steps: int | None) -> 
                 "\n  ".join([f"{part.name}: {result.word} ({page.took(result.seconds)})", *page.details(result)])
             )
     finally:
-        with undisturbed():
+        with interrupts_ignored():
             summary = publish()
         click.echo(f"\n{summary.result}: {summary.about}")
         click.echo("\n".join("\n  ".join([f"{each.question} {each.answer}", *each.tested]) for each in summary.answers))

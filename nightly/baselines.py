@@ -18,7 +18,7 @@ from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording.files import FIGURES
 from chaosblink.recording.snapshot import Snapshot, started
 from chaosblink.signoff import signature
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from nightly import nights
 from nightly.nights import REPORT, RESULT, Night
 from nightly.parts import PARTS, Experiments
@@ -36,7 +36,7 @@ class _Word(msgspec.Struct):
 
 def fixed(part: str) -> Path:
     """Return the folder in which a team may keep a baseline that no night replaces."""
-    return RUNS.with_name(f"signed-{part}")
+    return RUNS_FOLDER.with_name(f"signed-{part}")
 
 
 def last(night: Night, part: str) -> Night | None:

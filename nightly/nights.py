@@ -23,11 +23,11 @@ from chaosblink.recording.files import NIGHT
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from chaosblink.system import text_files, version
 from chaosblink.system.digests import slow_digest
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from nightly.parts import Size
 
 T = TypeVar("T")
-NIGHTS, KNOWN = RUNS.with_name("nights"), RUNS.with_name("known.yaml")
+NIGHTS, KNOWN = RUNS_FOLDER.with_name("nights"), RUNS_FOLDER.with_name("known.yaml")
 """The default folder of the nights, and the default list of known failures."""
 RESULT = "result.json"
 """In the folder of each part that has ended."""

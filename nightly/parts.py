@@ -159,7 +159,7 @@ class Experiments(Part):
         return own + [each for each in _every() if each.name in lacking]
 
     def _is_too_heavy(self, each: Experiment) -> bool:
-        return self.on_kind and each.kind_cores > limits.real_cores()
+        return self.on_kind and each.kind_cores > limits.physical_cores()
 
 
 @cache

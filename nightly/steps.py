@@ -22,8 +22,8 @@ from blinkchamber.local.target import platform_state_folder
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome_rules import NOT_POSSIBLE
 from chaosblink.recording.files import RUN
-from chaosblink.system.interrupts import postponed, undisturbed
-from chaosblink.system.locations import ROOT, RUNS
+from chaosblink.system.interrupts import interrupts_ignored, interrupts_postponed
+from chaosblink.system.locations import ROOT, RUNS_FOLDER
 from chaosblink.waiting import Timeout, until
 from nightly import nights
 from nightly.parts import CHAOSBLINK, NAME, Experiments, Part, Search, Step
@@ -75,14 +75,14 @@ def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
         )
     folder.with_name(nights.RESULT).unlink(missing_ok=True)
     if (folder / LOG).exists():  # a night that was killed could not take its runs
-        _take_runs({each for each in RUNS.glob("*") if each.lstat().st_mtime >= folder.stat().st_mtime}, folder)
+        _take_runs({each for each in RUNS_FOLDER.glob("*") if each.lstat().st_mtime >= folder.stat().st_mtime}, folder)
         attempts = len(list(folder.parent.glob(f"{INTERRUPTED}-*")))
         folder.rename(folder.with_name(f"{INTERRUPTED}-{attempts + 1}"))
     folder.mkdir(parents=True, exist_ok=True)
     if lacking := part.lacks():
         nights.write(folder / ENDED, Ended(None, said=f"it needs {' and '.join(lacking)}", tested=tested))
         return
-    log, before, began = folder / LOG, set(RUNS.glob("*")), time.monotonic()
+    log, before, began = folder / LOG, set(RUNS_FOLDER.glob("*")), time.monotonic()
     log.touch()
     try:
         if platform_exists:  # a killed night has left it
@@ -90,8 +90,8 @@ def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
         last_line = error_in if isinstance(part, Experiments | Search) else last_words
         ends = [(call(command, log, step.within_s), last_line(log)) for command in step.commands]
     finally:
-        with undisturbed():
-            _take_runs(set(RUNS.glob("*")) - before, folder)
+        with interrupts_ignored():
+            _take_runs(set(RUNS_FOLDER.glob("*")) - before, folder)
     code, line = next((end for end in ends if end[0]), ends[-1])
     _check_code(tested)
     nights.write(folder / ENDED, Ended(code, round(time.monotonic() - began, 1), line, tested))
@@ -106,7 +106,7 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
     """Run a command and return its exit code. It gets Ctrl-C if it takes too long, or if the night ends or dies."""
     own = {creator.VARIABLE: CREATOR} if _OWN_PLATFORM in command else {}
     with (
-        postponed() as interrupts,
+        interrupts_postponed() as interrupts,
         log.open("a") as output,
         subprocess.Popen(
             ["setpriv", "--pdeathsig=INT", *command],
@@ -133,7 +133,7 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
 def _stop(process: subprocess.Popen[bytes]) -> None:
     for number in (signal.SIGINT, signal.SIGKILL):
         if process.poll() is None:
-            with undisturbed(), suppress(subprocess.TimeoutExpired):
+            with interrupts_ignored(), suppress(subprocess.TimeoutExpired):
                 os.killpg(process.pid, number)
                 process.wait(_CLEAN_UP_S)
 

@@ -14,7 +14,7 @@ import yaml
 from chaosblink.cli.showing import REVERT_STEP
 from chaosblink.experiments import methods
 from chaosblink.judgement import kinds
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 HEADING = "# The rest is written out from"
 NOTE = """methods/{method}.yaml for BlinkChamber. Other platforms get their own timeouts.
@@ -24,8 +24,8 @@ NOTE = """methods/{method}.yaml for BlinkChamber. Other platforms get their own 
 
 def defaults() -> list[Path]:
     """Return the files of the default experiments."""
-    labels = kinds.labels_in(EXPERIMENTS)
-    return [file for name, file in kinds.files_in(EXPERIMENTS).items() if "default" in labels[name].tags]
+    labels = kinds.labels_in(EXPERIMENTS_FOLDER)
+    return [file for name, file in kinds.files_in(EXPERIMENTS_FOLDER).items() if "default" in labels[name].tags]
 
 
 def written_out(file: Path) -> str:

@@ -50,7 +50,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     for option in CHOICES:
         settings: dict[str, Any] = {"type": int, "default": option.default}
         if option.name == "storm":
-            settings["type"] = scalars.whole_duration
+            settings["type"] = scalars.parse_whole_duration
         if option.name == "load":
             settings["type"] = str
         if isinstance(option.default, bool):
@@ -275,7 +275,7 @@ def _why_not_here(item: pytest.Item, target: Target) -> str:
     """
     needed = [item.callspec.params.get("component")] if hasattr(item, "callspec") else []
     for name in [*needed, *getattr(item, "fixturenames", ())]:
-        if name in components.KNOWN and not target.instances(name):
+        if name in components.SERVER_CLASSES and not target.instances(name):
             return f"{name} is not deployed"
     needs = [marker.args for marker in item.iter_markers("only_on") if marker.args[0] != target.kind]
     return "; ".join(f"needs a {kind} platform, this one is {target.kind}: {why}" for kind, why in needs)

@@ -31,8 +31,8 @@ def sentence_of(test: pytest.Function) -> str:
 
 
 def _shown(parameter: str, value: object) -> str:
-    if parameter in NAME_A_COMPONENT and isinstance(value, str) and value in components.KNOWN:
-        return components.KNOWN[value].title
+    if parameter in NAME_A_COMPONENT and isinstance(value, str) and value in components.SERVER_CLASSES:
+        return components.SERVER_CLASSES[value].title
     if isinstance(value, dict):
         text = ", ".join(f"{key}={each}" if each else f"no {key}" for key, each in value.items())
     else:

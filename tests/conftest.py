@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.system.terminal import ENCODING
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE
+from chaosblink.system.terminal import ENCODING_VARIABLE
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 from tests.support.process_state import forget_secrets
 
-for name in ("CLICOLOR_FORCE", "FORCE_COLOR", "NO_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", ENCODING):
+for name in ("CLICOLOR_FORCE", "FORCE_COLOR", "NO_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", ENCODING_VARIABLE):
     os.environ.pop(name, None)
 
 gc.set_threshold(50_000)  # a recorded round is tens of thousands of objects without a cycle
@@ -32,7 +32,7 @@ def pytest_collection_finish():
 def strict_tls():
     """A platform that a test opens may relax TLS for the whole process, so end that with the test's module."""
     yield
-    for laxer in (BY_ADDRESS, UNVERIFIED):
+    for laxer in (BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE):
         os.environ.pop(laxer, None)
 
 

@@ -19,9 +19,9 @@ from chaosblink.cli import (
 )
 from chaosblink.cli.help_page import CommandsByTask, GroupListedByTask
 from chaosblink.system import environment, terminal
-from chaosblink.system.locations import ROOT, RUNS
+from chaosblink.system.locations import ROOT, RUNS_FOLDER
 from chaosblink.system.ownership import give_back_at_exit
-from chaosblink.system.version import UNKNOWN, commit
+from chaosblink.system.version import UNKNOWN_COMMIT, commit
 
 TASKS: CommandsByTask = {
     "Test your servers": {
@@ -54,7 +54,7 @@ TASKS: CommandsByTask = {
 
 def _print_version(context: click.Context, _option: click.Parameter, asked: bool) -> None:
     if asked:
-        built_from = "" if commit() == UNKNOWN else f" ({commit()})"
+        built_from = "" if commit() == UNKNOWN_COMMIT else f" ({commit()})"
         click.echo(f"chaosblink, version {__version__}{built_from}")
         context.exit()
 
@@ -78,9 +78,9 @@ def main() -> None:
       chaosblink check --platform my.yaml        try it without a fault
       chaosblink run --platform my.yaml          kill each leader, write a report
     """
-    environment.isolate()  # drops variables such as PGHOST, which would redirect our own clients
+    environment.drop_foreign_variables()  # drops variables such as PGHOST, which would redirect our own clients
     terminal.use_utf8()
     # Under sudo, the files that we create in these folders go back to the user, who could not remove them otherwise.
     give_back_at_exit(ROOT)
     give_back_at_exit(Path(sys.prefix))  # Python writes compiled modules there
-    give_back_at_exit(RUNS.parents[1], RUNS.parent.name)  # the folder `reports`
+    give_back_at_exit(RUNS_FOLDER.parents[1], RUNS_FOLDER.parent.name)  # the folder `reports`

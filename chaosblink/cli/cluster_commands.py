@@ -56,12 +56,12 @@ def describe(
 
         if project or containers or engine_options:
             raise PlatformError("--from finds the servers by itself; leave out the options for containers")
-        click.echo(from_address.described(address))
+        click.echo(from_address.propose_platform_file(address))
         return
     if project or containers:
         from chaosblink.discovery import containers as inventory
 
-        click.echo(inventory.described(project, containers, engine_options))
+        click.echo(inventory.propose_platform_file(project, containers, engine_options))
         return
     cluster_is_chosen = os.environ.get(CONTEXT_VARIABLE) or os.environ.get(TARGET_VARIABLE) == "kind" or names.in_pod()
     if engine_options or not cluster_is_chosen:
@@ -69,10 +69,10 @@ def describe(
 
         click.echo(server_search.describe_only_candidate(engine_options))
         return
-    from chaosblink.discovery.pods import described
+    from chaosblink.discovery.pods import propose_platform_file
     from chaosblink.platforms.kubernetes.api import connect
 
-    click.echo(described(connect(name)))
+    click.echo(propose_platform_file(connect(name)))
 
 
 @click.command()

@@ -29,9 +29,9 @@ from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms import NAME_A_FILE, Target
 from chaosblink.recording import run_facts
 from chaosblink.recording.rule_results import FAIL
-from chaosblink.system.environment import CALLERS, replace_with
-from chaosblink.system.locations import RUNS
-from chaosblink.system.state import unwritable
+from chaosblink.system.environment import CALLERS_ENVIRONMENT, replace_environment
+from chaosblink.system.locations import RUNS_FOLDER
+from chaosblink.system.state import why_unwritable
 
 if TYPE_CHECKING:
     from chaosblink.platforms.file.platform_file import Parts
@@ -130,7 +130,7 @@ def conformance(
     from chaosblink.report.clusters import METRICS, Clusters
 
     folder = output or _default_reports_folder(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
-    if why := unwritable(folder.absolute()):
+    if why := why_unwritable(folder.absolute()):
         raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
     if run_facts.exists(folder):
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
@@ -148,7 +148,7 @@ def conformance(
 
 def _default_reports_folder(reads_files: bool) -> Path:
     """Return where reports go without --output. That is never inside a chart, because Helm would pack them."""
-    usual = RUNS.with_name("conformance")
+    usual = RUNS_FOLDER.with_name("conformance")
     if reads_files and any((folder / "Chart.yaml").exists() for folder in usual.resolve().parents):
         return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "chaosblink", usual.name)
     return usual
@@ -176,7 +176,9 @@ def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
     from chaosblink.discovery import from_address
     from chaosblink.report.readiness import ConformanceReport
 
-    shown = str(source) if isinstance(source, Path) else from_address.shown(source)  # an address without its password
+    shown = (
+        str(source) if isinstance(source, Path) else from_address.printable_address(source)
+    )  # an address without its password
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
     options = shlex.join([option, shown])
     blank = ConformanceReport(
@@ -186,10 +188,12 @@ def read_clusters(name: str, source: Path | str) -> Iterator[ConformanceReport]:
         if isinstance(source, Path):
             yield _apply_rules_to(name, source, _entries_with_rules(source), {}, blank)
             return
-        for discovered in from_address.clusters(source):
+        for discovered in from_address.find_clusters(source):
             named = replace(blank, cluster=discovered.name or shown)
             try:
-                judged = _apply_rules_to(name, None, from_address.parts_of(discovered), discovered.variables, named)
+                judged = _apply_rules_to(
+                    name, None, from_address.validated_entries(discovered), discovered.variables, named
+                )
                 lone = discovered.lone_server  # the URL named one server, not a proxy or a list
                 yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
             except PlatformError as error:
@@ -205,16 +209,16 @@ def _apply_rules_to(
     """Open the servers for reading, and fill a `blank` result in with their rules. `variables` hold their accounts."""
     from chaosblink.components import passwords
     from chaosblink.conformance.live import apply_rules
-    from chaosblink.conformance.rule_outcome import NO_ANSWER
+    from chaosblink.conformance.rule_outcome import NO_SERVER_ANSWERS
 
     with (
         _isolated_environment(variables),
         _open_read_only(name, file, parts) as (target, options),
-        passwords.tried_once(),
+        passwords.stop_at_first_refusal(),
     ):
         results = apply_rules(target)
         servers = [each.name for each in target.instances()]
-    nothing_answers = {each.component for each in results if each.why == NO_ANSWER} == parts.keys()
+    nothing_answers = {each.component for each in results if each.why == NO_SERVER_ANSWERS} == parts.keys()
     if nothing_answers:
         raise_if_any(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
     seconds = (_now() - blank.began).total_seconds()
@@ -229,14 +233,14 @@ def _now() -> datetime.datetime:
 def _isolated_environment(variables: Mapping[str, str]) -> Iterator[None]:
     """Keep one cluster's passwords and TLS settings from the next."""
     ours = dict(os.environ)
-    callers = dict(CALLERS)  # the user's original environment, from which accounts are read
-    CALLERS.update(variables)
+    callers = dict(CALLERS_ENVIRONMENT)  # the user's original environment, from which accounts are read
+    CALLERS_ENVIRONMENT.update(variables)
     try:
         yield
     finally:
-        replace_with(ours)
-        CALLERS.clear()
-        CALLERS.update(callers)
+        replace_environment(ours)
+        CALLERS_ENVIRONMENT.clear()
+        CALLERS_ENVIRONMENT.update(callers)
 
 
 def _entries_with_rules(file: Path) -> Parts:
@@ -247,7 +251,7 @@ def _entries_with_rules(file: Path) -> Parts:
     from chaosblink.platforms.file.file_schema import RULES_OFF
 
     parts = platform_file.read(file, only_read=True)
-    if not (kinds := [kind for kind in parts if rules_of(components.KNOWN[kind])]):
+    if not (kinds := [kind for kind in parts if rules_of(components.SERVER_CLASSES[kind])]):
         raise PlatformError(f"{file} describes no store, so no rule applies; add an entry")
     return platform_file.Parts({key: entry for key, entry in parts.content.items() if key in (*kinds, RULES_OFF)})
 

@@ -25,9 +25,9 @@ from chaosblink.cli.options import EXIT_BAD_INPUT, one_line_errors
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import redaction, terminal
-from chaosblink.system.locations import RUNS
-from chaosblink.system.state import nearest, state_root
-from chaosblink.system.text_files import FULL, REMEDIES, unwritten
+from chaosblink.system.locations import RUNS_FOLDER
+from chaosblink.system.state import nearest_existing, state_root
+from chaosblink.system.text_files import DISK_FULL_ERRNOS, REMEDIES, write_error
 from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout
 
@@ -135,10 +135,10 @@ def known_error_line(error: BaseException, commands: Container[str] = DIAGNOSTIC
     if isinstance(error, FileNotFoundError) and is_bare_name:
         step = "`chaosblink doctor` says what is missing here" if "doctor" in commands else "install it"
         return f"there is no program {error.filename}: {step}"
-    if error.errno in FULL:  # a failed write usually names no file
-        return str(unwritten(error.filename or _full_disks(), error))
+    if error.errno in DISK_FULL_ERRNOS:  # a failed write usually names no file
+        return str(write_error(error.filename or _full_disks(), error))
     if error.filename and error.errno in REMEDIES:
-        return str(unwritten(error.filename, error))
+        return str(write_error(error.filename, error))
     return ""
 
 
@@ -171,7 +171,10 @@ def _summary(error: BaseException) -> str:
 def _full_disks() -> str:
     """Return the full disks among those that commands write to."""
     standard_output = Path("/proc/self/fd/1").resolve()
-    places = {nearest(place.absolute()) for place in (RUNS, state_root(), Path(tempfile.gettempdir()), standard_output)}
+    places = {
+        nearest_existing(place.absolute())
+        for place in (RUNS_FOLDER, state_root(), Path(tempfile.gettempdir()), standard_output)
+    }
     disks = [(str(place), shutil.disk_usage(place)) for place in sorted(places)]
     return " and ".join(place for place, disk in disks if disk.total and disk.free < FULL_BELOW_BYTES) or "a file"
 

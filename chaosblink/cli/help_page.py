@@ -45,7 +45,7 @@ class GroupListedByTask(OneLineErrorGroup):
     def _all_tasks(self) -> list[CommandsByTask]:
         """Our own commands, and then those of each plug-in."""
         all_tasks = [self._tasks]
-        for added in plugins.every("commands").values():
+        for added in plugins.load_all("commands").values():
             is_single_command = isinstance(added, click.Command)
             all_tasks.append({_OTHER_COMMANDS: {added: ""}} if is_single_command else added)
         return all_tasks

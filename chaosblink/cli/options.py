@@ -19,7 +19,7 @@ import click
 
 from chaosblink.platforms import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE, PlatformError
 from chaosblink.system import scalars, subject
-from chaosblink.system.terminal import VERBOSE
+from chaosblink.system.terminal import VERBOSE_VARIABLE
 
 EXIT_BAD_INPUT = 2
 """The exit code if a command could not do its work."""
@@ -78,7 +78,7 @@ class Duration(click.ParamType):
 
     def __init__(self, least: float = 0, whole: bool = False) -> None:
         self._least = least
-        self._read = scalars.whole_duration if whole else scalars.duration
+        self._read = scalars.parse_whole_duration if whole else scalars.parse_duration
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         """Return the seconds; a usage error for what is no duration, or too short."""
@@ -120,20 +120,20 @@ def set_env_during_command(context: click.Context, variable: str, value: str) ->
 
 def _stated_subject(context: click.Context, _option: click.Parameter, stated: str | None) -> None:
     if stated is not None:
-        set_env_during_command(context, subject.VARIABLE, subject.checked(stated))
+        set_env_during_command(context, subject.SUBJECT_VARIABLE, subject.validate_subject(stated))
 
 
 def _subject_of_file(context: click.Context, _option: click.Parameter, file: Path | None) -> Path | None:
     """Unless the user states the subject, take the commit of the repository around the platform file."""
-    if file and subject.VARIABLE not in os.environ:
-        set_env_during_command(context, subject.VARIABLE, subject.current(file))
+    if file and subject.SUBJECT_VARIABLE not in os.environ:
+        set_env_during_command(context, subject.SUBJECT_VARIABLE, subject.current_subject(file))
     return file
 
 
 subject_option = click.option(
     "--subject",
     metavar="VERSION",
-    envvar=subject.VARIABLE,
+    envvar=subject.SUBJECT_VARIABLE,
     expose_value=False,
     callback=_stated_subject,
     help="The version under test [default: your repository's commit].",
@@ -150,7 +150,7 @@ verbose_option = click.option(
     "-v",
     is_flag=True,
     expose_value=False,
-    callback=lambda context, _, chosen: set_env_during_command(context, VERBOSE, "1") if chosen else None,
+    callback=lambda context, _, chosen: set_env_during_command(context, VERBOSE_VARIABLE, "1") if chosen else None,
     help="Also print every step and promise, with its full reason.",
 )
 platform_option = click.option(

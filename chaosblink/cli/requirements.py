@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from chaosblink.instances import PlatformError
 from chaosblink.signoff.signature import SignedScope
-from chaosblink.system.subject import matches
+from chaosblink.system.subject import subjects_match
 
 _IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
 """Matches a value of `--image`."""
@@ -47,7 +47,7 @@ class Requirements:
 
     def shortfalls(self, scope: SignedScope) -> Iterator[str]:
         """Yield a line for each requirement that the signed run does not meet."""
-        if self.subject and not matches(scope.subject, self.subject.strip()):
+        if self.subject and not subjects_match(scope.subject, self.subject.strip()):
             yield f"OTHER SUBJECT: {self.subject} is required, but the signature names {scope.subject or 'none'}"
         if absent := [name for name in self.expect if name not in scope.experiments or scope.rounds.get(name) == 0]:
             yield f"NOT TESTED: the signature does not rest on {', '.join(absent)}"

@@ -336,5 +336,5 @@ def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Pat
     except FileExistsError:
         raise PlatformError(f"{into} exists: name a new folder") from None
     except OSError as error:
-        raise text_files.unwritten(into, error) from None
+        raise text_files.write_error(into, error) from None
     return into

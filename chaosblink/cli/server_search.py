@@ -58,7 +58,7 @@ def describe_only_candidate(where: dict[str, str]) -> str:
         [(options, choice)] = choices.items()
         also = f"; for a cluster, add {' or '.join(clusters)}" if clusters else ""
         click.echo(f"chaosblink: found servers in containers, as with {options}{also}", err=True)
-        return inventory.described(choice.project, choice.containers, choice.where)
+        return inventory.propose_platform_file(choice.project, choice.containers, choice.where)
     if choices or clusters:
         rule = "a cluster is touched only if it is named; " if clusters else ""
         raise PlatformError(f"{rule}choose what to describe: {', or '.join([*choices, *clusters])}")
@@ -85,7 +85,9 @@ def _survey_containers(where: dict[str, str]) -> _Survey:
     for program in programs:
         engine_options = where | {"engine": program}
         try:
-            projects = inventory.running(engine_options)  # containers outside any Compose project are under ""
+            projects = inventory.running_by_project(
+                engine_options
+            )  # containers outside any Compose project are under ""
         except PlatformError:
             if "engine" in where:
                 raise

@@ -17,7 +17,7 @@ import click
 from chaosblink.cli import run_commands
 from chaosblink.cli.options import set_env_during_command
 from chaosblink.platforms import open_target
-from chaosblink.system.environment import MAILBOX
+from chaosblink.system.environment import MAILBOX_VARIABLE
 
 _OF_RUN = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
 _OF_RUN |= {"--baseline", "--few-rounds", "--history", "--result", "--subject", "--deletes-data"}
@@ -48,7 +48,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
         open_target(choices["name"])
     context = click.get_current_context()
     folder = context.with_resource(tempfile.TemporaryDirectory(prefix="chaosblink-watch-"))
-    set_env_during_command(context, MAILBOX, folder)
+    set_env_during_command(context, MAILBOX_VARIABLE, folder)
     # The run records its command line, so hide the command's arguments there: they may be secrets.
     if sys.argv[-len(words) :] == [*words]:
         sys.argv[-len(words) :] = command.without_secret_arguments(words)

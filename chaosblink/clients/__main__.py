@@ -20,13 +20,13 @@ from pathlib import Path as File
 import uvloop
 
 from chaosblink.clients import budget, stores
-from chaosblink.clients.address_book import follow, update_instances
-from chaosblink.clients.paths import path_of
-from chaosblink.clients.prober import PatientProber, Prober, Recorder, watchdog
+from chaosblink.clients.address_book import follow_address_book, update_instances
+from chaosblink.clients.paths import make_client
+from chaosblink.clients.prober import PatientProber, Prober, Recorder, record_own_stalls
 from chaosblink.clients.spec import Spec, read_spec
 from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
-from chaosblink.system.child_process import quieten, take_precedence, watch
+from chaosblink.system.child_process import raise_priority, silence_tls_aborts, watch_for_stop
 
 FLUSH_S = 0.2
 """Seconds between two writes of the history. At most this much is lost when the process is killed."""
@@ -39,14 +39,16 @@ _STARTS_SPREAD_NS = 10_000_000
 async def run(spec: Spec) -> None:
     """Run all paths concurrently until the process is told to stop."""
     stopping = asyncio.Event()
-    quieten(asyncio.get_running_loop())
+    silence_tls_aborts(asyncio.get_running_loop())
     recorder = Recorder(File(spec.folder), [path.path for path in spec.paths])
     probers = _probers(spec, recorder)
     background_tasks = [
-        asyncio.create_task(watch(stopping)),  # sets `stopping` at a signal, or when the parent is gone
-        asyncio.create_task(watchdog(recorder)),  # records when this process itself is late
+        asyncio.create_task(watch_for_stop(stopping)),  # sets `stopping` at a signal, or when the parent is gone
+        asyncio.create_task(record_own_stalls(recorder)),  # records when this process itself is late
         asyncio.create_task(_print_status(recorder)),
-        asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances))),  # servers' new addresses
+        asyncio.create_task(
+            follow_address_book(spec.book, partial(update_instances, spec.instances))
+        ),  # servers' new addresses
     ]
     first_start_ns = time.monotonic_ns() + _HEAD_START_NS
     starts_apart_ns = _STARTS_SPREAD_NS // max(1, len(probers))
@@ -67,9 +69,9 @@ def _probers(spec: Spec, recorder: Recorder) -> list[Prober]:
     id_prefix = f"{time.monotonic_ns() // 1_000_000:x}"  # the start time tells our ids from other processes'
     probers = []
     for requested in spec.paths:
-        path, most_open = budget.fitted(spec, requested)
+        path, most_open = budget.fit_to_budget(spec, requested)
         prober_class = PatientProber if path.patient else Prober
-        client = path_of(spec, path)
+        client = make_client(spec, path)
         probers.append(prober_class(path, client, recorder, id_prefix, most_open))
     return probers
 
@@ -101,7 +103,7 @@ def main() -> int:
     try:
         spec = read_spec(File(sys.argv[1]))
         for path in spec.paths:
-            path_of(spec, path)  # builds the client only to see that the spec has all that it needs
+            make_client(spec, path)  # builds the client only to see that the spec has all that it needs
     except (OSError, ValueError, TypeError, KeyError, PlatformError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
@@ -109,7 +111,7 @@ def main() -> int:
         _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
     with stores.protect_servers(spec, (store_of(path.path) for path in spec.paths)):
-        take_precedence()  # over the servers, so that our own delays do not look like theirs
+        raise_priority()  # over the servers, so that our own delays do not look like theirs
         uvloop.run(run(spec))
     return 0
 

@@ -1,7 +1,7 @@
 """Keeps the clients' and the observer's lists of servers up to date, because a server may return at another address.
 
 The process that runs the experiment keeps the current servers (instances) in a JSON file, the address book. Its child
-processes watch that file with `follow`.
+processes watch that file with `follow_address_book`.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from pathlib import Path
 
 from chaosblink.instances import Instance
 
-LOOK_EVERY_S = 0.2
+POLL_EVERY_S = 0.2
 
 
-def read_book(path: Path) -> list[Instance]:
+def read_address_book(path: Path) -> list[Instance]:
     """Return the instances of an address book; OSError or ValueError when it cannot be read."""
     return [Instance(**item) for item in json.loads(path.read_text(encoding="utf-8"))]
 
@@ -30,7 +30,7 @@ def update_instances(known: list[Instance], now: list[Instance]) -> None:
     known[:] = [*now, *outdated]
 
 
-def current(known: list[Instance], component: str) -> list[Instance]:
+def current_instances(known: list[Instance], component: str) -> list[Instance]:
     """Return a component's instances without their outdated entries, which `update_instances` has put last."""
     by_name: dict[str, Instance] = {}
     for each in known:
@@ -39,14 +39,14 @@ def current(known: list[Instance], component: str) -> list[Instance]:
     return list(by_name.values())
 
 
-async def follow(book: str, update: Callable[[list[Instance]], None]) -> None:
+async def follow_address_book(book: str, update: Callable[[list[Instance]], None]) -> None:
     """Call `update` with the current instances whenever the address book changes; without a book, never."""
     last_modified_ns = 0
     while book:
-        await asyncio.sleep(LOOK_EVERY_S)
+        await asyncio.sleep(POLL_EVERY_S)
         path = Path(book)
         modified_ns = path.stat().st_mtime_ns
         if modified_ns != last_modified_ns:
             last_modified_ns = modified_ns
-            update(read_book(path))
+            update(read_address_book(path))
     await asyncio.Future()  # until cancelled

@@ -19,31 +19,34 @@ from functools import partial
 from pathlib import Path
 
 from chaosblink.clients import stores
-from chaosblink.clients.address_book import follow, update_instances
+from chaosblink.clients.address_book import follow_address_book, update_instances
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
 from chaosblink.clients.stores import Acknowledged, Write
-from chaosblink.clients.workload import allowed
+from chaosblink.clients.workload import allowed_paths
 from chaosblink.history import UNANSWERED_REASON, UNUSED_LIBRARY_SUFFIX, Operation, Outcome, client_kind_of, store_of
 from chaosblink.instances import LIBRARIES_SETTING, Service
 from chaosblink.recording.files import APPLICATIONS
-from chaosblink.system.child_process import watch
+from chaosblink.system.child_process import watch_for_stop
 
-EVERY_S = 0.25
+WRITE_EVERY_S = 0.25
 """Seconds between two writes."""
 LONGEST_PAUSE_S = 1.0
 """Seconds of the longest back-off after errors."""
 
 
-def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
+def stock_client_factories(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
     """Return a function that connects each stock client, by its path. Those that the accounts forbid are left out."""
-    all_stores = [stores.of(spec, name) for name in stores.written_to(spec)]
+    all_stores = [stores.store_named(spec, name) for name in stores.names_on_platform(spec)]
     paths = [
         PathSpec(f"{store.name}/{library}", interval_ms=0, deadline_ms=0)  # `allowed` needs only the name
         for store in all_stores
         for library in store.stock_clients
     ]
-    return {_mark_if_unused(spec, path.path): partial(client, path.path) for path in allowed(spec, paths)}
+    return {
+        _mark_if_unused(spec, path.path): partial(connect_stock_client, path.path)
+        for path in allowed_paths(spec, paths)
+    }
 
 
 def _mark_if_unused(spec: Spec, path: str) -> str:
@@ -56,12 +59,12 @@ def _mark_if_unused(spec: Spec, path: str) -> str:
     return path
 
 
-def client(path: str, spec: Spec) -> Write:
+def connect_stock_client(path: str, spec: Spec) -> Write:
     """Return a write through the stock client that a path names."""
-    return stores.of(spec, store_of(path)).stock_client(client_kind_of(path))
+    return stores.store_named(spec, store_of(path)).stock_client(client_kind_of(path))
 
 
-def work(
+def run_application(
     name: str,
     write: Write,
     record: Callable[[Operation], object],
@@ -75,7 +78,7 @@ def work(
     number = 0
     failures_in_a_row = 0
     waiting = {} if waiting is None else waiting
-    while not stopping.wait(pause(failures_in_a_row)):
+    while not stopping.wait(next_pause_s(failures_in_a_row)):
         number += 1
         start = waiting[name] = time.monotonic_ns()
         try:
@@ -97,13 +100,13 @@ def work(
         record(operation)
 
 
-def pause(failures_in_a_row: int) -> float:
+def next_pause_s(failures_in_a_row: int) -> float:
     """Return the seconds until the next write: a random wait whose limit doubles with each consecutive failure."""
     if not failures_in_a_row:
-        return EVERY_S
+        return WRITE_EVERY_S
     doublings = min(failures_in_a_row, 8)  # keeps the power small during a long outage
-    longest_s = min(EVERY_S * 2**doublings, LONGEST_PAUSE_S)
-    return random.uniform(EVERY_S, longest_s)
+    longest_s = min(WRITE_EVERY_S * 2**doublings, LONGEST_PAUSE_S)
+    return random.uniform(WRITE_EVERY_S, longest_s)
 
 
 async def run(spec: Spec) -> None:
@@ -111,7 +114,7 @@ async def run(spec: Spec) -> None:
     told_to_stop = asyncio.Event()
     stop_threads = threading.Event()
     loop = asyncio.get_running_loop()
-    clients = clients_of(spec)
+    clients = stock_client_factories(spec)
     recorder = Recorder(Path(spec.folder), list(clients), APPLICATIONS)
     waiting: dict[str, int] = {}
 
@@ -120,9 +123,9 @@ async def run(spec: Spec) -> None:
 
     for name, connect in clients.items():
         write = await asyncio.to_thread(connect, spec)
-        threading.Thread(target=work, args=(name, write, record, stop_threads, waiting), daemon=True).start()
-    signal_watcher = asyncio.create_task(watch(told_to_stop))
-    address_follower = asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances)))
+        threading.Thread(target=run_application, args=(name, write, record, stop_threads, waiting), daemon=True).start()
+    signal_watcher = asyncio.create_task(watch_for_stop(told_to_stop))
+    address_follower = asyncio.create_task(follow_address_book(spec.book, partial(update_instances, spec.instances)))
     while not told_to_stop.is_set():
         recorder.flush()
         print(recorder.status(), flush=True)
@@ -143,7 +146,7 @@ async def run(spec: Spec) -> None:
 def main() -> None:
     """Run the applications of a spec; a write that hangs does not keep the process alive."""
     spec = read_spec(Path(sys.argv[1]))
-    with stores.protect_servers(spec, stores.written_to(spec)):
+    with stores.protect_servers(spec, stores.names_on_platform(spec)):
         asyncio.run(run(spec))
     os._exit(0)
 

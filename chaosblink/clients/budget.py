@@ -1,8 +1,9 @@
 """Keeps our clients within a store's `connection_budget`, so that they do not use up the server's connections.
 
-A client process calls `fitted` for each of its paths, which are the kinds of client of each store. The budget goes to:
+A client process calls `fit_to_budget` for each of its paths, which are the kinds of client of each store. The budget
+goes to:
 
-1. the few clients that always need the same number (`FIXED`);
+1. the few clients that always need the same number (`RESERVED_CONNECTIONS`);
 2. the `persistent` path, whose pool gets at most a quarter of the rest;
 3. the patient paths, which wait for every answer and keep the connections that they ask for;
 4. the paths that open a connection for each operation, which share what remains equally.
@@ -18,34 +19,34 @@ from chaosblink.components.entry import CONNECTION_BUDGET
 from chaosblink.history import client_kind_of, store_of
 from chaosblink.instances import Service
 
-FIXED = 13
+RESERVED_CONNECTIONS = 13
 """Connections for the sample applications, the writers that bypass the service, the observer and the clean-up."""
 
 
-def of(spec: Spec, store: str) -> int:
+def connections_allowed(spec: Spec, store: str) -> int:
     """Return the most connections that our clients hold at one address of a store; 0 if it has no budget."""
     component = _component_of(store)
-    if component not in components.KNOWN:
+    if component not in components.SERVER_CLASSES:
         return 0
-    default = components.KNOWN[component].entry.usual_budget
+    default = components.SERVER_CLASSES[component].entry.usual_budget
     if not default:
         return 0
     users_budget = spec.services.get(component, Service()).value(CONNECTION_BUDGET)
     return int(users_budget or default)
 
 
-def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
+def fit_to_budget(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
     """Return the path with a pool that fits the budget, and how many of its operations may be open; 0 for no limit."""
     if path.patient:
         return path, 0
     store = store_of(path.path)
-    budget = of(spec, store)
+    budget = connections_allowed(spec, store)
     if not budget:
         return path, 0
-    pool_size = min(path.connections, (budget - FIXED) // 4)
+    pool_size = min(path.connections, (budget - RESERVED_CONNECTIONS) // 4)
     if client_kind_of(path.path) == "persistent":
         return replace(path, connections=pool_size), 0
-    writers_limit_themselves = components.KNOWN[_component_of(store)].entry.counts_connections
+    writers_limit_themselves = components.SERVER_CLASSES[_component_of(store)].entry.counts_connections
     if writers_limit_themselves:
         return path, 0
     stores_paths = [other for other in spec.paths if store_of(other.path) == store]
@@ -53,7 +54,7 @@ def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
     unpooled_paths = [
         other for other in stores_paths if not other.patient and client_kind_of(other.path) != "persistent"
     ]
-    remaining = budget - FIXED - pool_size - patient_connections
+    remaining = budget - RESERVED_CONNECTIONS - pool_size - patient_connections
     return path, max(1, remaining // len(unpooled_paths))
 
 

@@ -40,7 +40,7 @@ class Attempt:
     recorded: bool = False
     """Whether the prober has written the outcome to the history."""
     said: str = ""
-    """The error in the server's own words. The report quotes it, so a client removes its secrets with `quotes.safe`."""
+    """The error in the server's own words. The report quotes it, so a client applies `quotes.without_secrets`."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Stop a client from sending an operation that the history already has as never sent.
@@ -78,7 +78,7 @@ class Path(Protocol):
         return
 
 
-UNTRUSTED = "certificate-not-trusted"
+CERTIFICATE_NOT_TRUSTED = "certificate-not-trusted"
 """The reason of an operation whose client did not trust the server's certificate."""
 
 
@@ -92,11 +92,11 @@ def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) ->
     if isinstance(error, Refused):
         return "fail", str(error)
     if not attempt.sent and "certificate verify failed" in str(error):
-        return "fail", UNTRUSTED
+        return "fail", CERTIFICATE_NOT_TRUSTED
     return ("fail" if certain or not attempt.sent else "unknown"), reason
 
 
-def turns(addresses: str) -> Iterator[list[str]]:
+def rotate_addresses(addresses: str) -> Iterator[list[str]]:
     """Yield the addresses of `a,b` (libpq's notation) forever, with a different one first each time.
 
     A client takes one list for each new connection, and tries it in order. The rotation spreads the connections over

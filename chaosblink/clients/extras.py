@@ -76,6 +76,6 @@ class Extras:
         append_records(Path(writers.folder, METRICS), [absent])
 
 
-def of(target: Target) -> Extras:
+def for_target(target: Target) -> Extras:
     """Return a platform's own hooks, or else the default ones."""
     return target.extras() or Extras(target)

@@ -18,8 +18,7 @@ from typing import Any
 from chaosblink import components
 from chaosblink.clients import paths
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores import Store, is_store
-from chaosblink.clients.stores import of as store_named
+from chaosblink.clients.stores import Store, is_store, store_named
 from chaosblink.clients.stores.store import Reader
 from chaosblink.components import asking
 from chaosblink.history import FinalRead, store_of
@@ -28,13 +27,13 @@ from chaosblink.waiting import Timeout, until
 
 ROLE_WITHIN_S = 5.0
 """Seconds for a server to tell its role."""
-_STEPS_DOWN_S = 20.0
+_STEP_DOWN_WITHIN_S = 20.0
 """Seconds for a leader that has just returned to learn of its successor. Until then, its copy is merely outdated."""
-_TRIES = 4
+_MAX_READS = 4
 """How often a store is read at most. On a busy machine, a healthy server can miss a question's timeout."""
 
 
-def stores(spec: Spec) -> list[str]:
+def readable_stores(spec: Spec) -> list[str]:
     """Return the stores that a spec's paths write to, in order of their first path."""
     used = dict.fromkeys(store_of(path.path) for path in spec.paths)
     return [name for name in used if _reader_factory(name)]
@@ -42,24 +41,24 @@ def stores(spec: Spec) -> list[str]:
 
 def _reader_factory(store: str) -> Callable[[Spec, str], Reader] | None:
     """Return the function that makes a reader for this name; None if nothing can be read under it."""
-    if plugged_in_path := paths.kind(store):
+    if plugged_in_path := paths.plugin_for_path(store):
         return plugged_in_path.reader
     return store_named if is_store(store) else None
 
 
-def read_all(spec: Spec) -> list[FinalRead]:
+def read_all_stores(spec: Spec) -> list[FinalRead]:
     """Return one read per server and store. A failed read is included as incomplete instead of raising.
 
     Every replica gets until `spec.final_read_deadline_s` to catch up with its leader.
     """
-    store_names = stores(spec)
+    store_names = readable_stores(spec)
     reads: list[FinalRead] = []
     with ThreadPoolExecutor(len(store_names) or 1) as pool:
         for reads_of_store in pool.map(lambda store: _read_store(spec, store), store_names):
             reads += reads_of_store
     # Some paths, such as those of the user's application, have no servers to ask, and read their writes themselves.
     for path in spec.paths:
-        if plugged_in_path := paths.kind(path.path):
+        if plugged_in_path := paths.plugin_for_path(path.path):
             reads += plugged_in_path.final_reads(spec, path)
     return reads
 
@@ -67,8 +66,8 @@ def read_all(spec: Spec) -> list[FinalRead]:
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
     """Read every server of a store, and start again if a read is incomplete while there is time."""
     deadline = time.monotonic() + spec.final_read_deadline_s
-    step_down_deadline = min(deadline, time.monotonic() + _STEPS_DOWN_S)
-    for _ in range(_TRIES):
+    step_down_deadline = min(deadline, time.monotonic() + _STEP_DOWN_WITHIN_S)
+    for _ in range(_MAX_READS):
         reads = _read_once(spec, store, step_down_deadline)
         if all(read.complete for read in reads) or time.monotonic() > deadline:
             break
@@ -78,17 +77,17 @@ def _read_store(spec: Spec, store: str) -> list[FinalRead]:
 def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalRead]:
     """Ask a store's servers for their roles, and read them. If two claim to lead, first wait for one to step down."""
     component = store.partition("-")[0]
-    server_class = components.KNOWN[component]
+    server_class = components.SERVER_CLASSES[component]
     make_reader = _reader_factory(store) or store_named
     reader = make_reader(spec, store)
-    servers = spec.of(component)
+    servers = spec.instances_of(component)
     if store != component:  # shard N consists of the servers with the ordinal N - 1
         servers = [server for server in servers if f"{component}-{server.ordinal + 1}" == store]
     roles: dict[Instance, str] = {}
 
     def has_at_most_one_leader() -> bool:
         """Ask again, and leave the answers in `roles`."""
-        roles.update({one: asking.answer(server_class, one, spec.known, ROLE_WITHIN_S).role for one in servers})
+        roles.update({one: asking.ask_for_role(server_class, one, spec.known, ROLE_WITHIN_S).role for one in servers})
         leader_role = server_class.leading
         return not leader_role or list(roles.values()).count(leader_role) < 2
 
@@ -101,7 +100,7 @@ def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalR
 
 def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list[FinalRead]:
     """Read a store on servers whose roles are known. A failed read is returned as incomplete instead of raising."""
-    server_class = components.KNOWN[store.partition("-")[0]]
+    server_class = components.SERVER_CLASSES[store.partition("-")[0]]
     writing_role = "active" if server_class.all_write else server_class.leading
     leaders = [server for server, role in roles.items() if role and role == writing_role]
     try:
@@ -114,7 +113,7 @@ def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list
 
 def _read(store: str, instance: Instance, role: str, reader: Reader, positions: list[Any]) -> FinalRead:
     """Read one server after it has reached the `positions` of its leaders."""
-    server_class = components.KNOWN[instance.component]
+    server_class = components.SERVER_CLASSES[instance.component]
     is_follower = bool(server_class.leading) and role != server_class.leading
     if not role:
         return failed_read(store, instance, role, "no answer")

@@ -84,7 +84,7 @@ class Logins(PathKind):
         raise NotImplementedError
 
 
-def kind(path: str) -> type[PathKind] | None:
+def plugin_for_path(path: str) -> type[PathKind] | None:
     """Return the kind of a path; None if it is a store's or unknown."""
     name = store_of(path).partition("-")[0]
     return plugins.load("paths", name) if name in plugins.installed("paths") else None
@@ -96,11 +96,11 @@ def logins_of(spec: Spec) -> Logins:
     return logins
 
 
-def path_of(spec: Spec, path: PathSpec) -> Path:
+def make_client(spec: Spec, path: PathSpec) -> Path:
     """Return the client of a path; ValueError when its name is unknown or its route is missing."""
-    if path_kind := kind(path.path):
+    if path_kind := plugin_for_path(path.path):
         return path_kind.client(spec, path)
     if not stores.is_store(store_of(path.path)):
         raise ValueError(f"unknown path {path.path!r}")
-    store = stores.of(spec, store_of(path.path))
+    store = stores.store_named(spec, store_of(path.path))
     return store.patient_writer(path) if path.patient else store.writer(path)

@@ -5,8 +5,8 @@ A path is one kind of client of one store. `clients/__main__.py` starts one of t
 - `Prober` starts operations at a fixed rate, each with a deadline. It measures outages.
 - `PatientProber` waits for every answer, however late. It finds writes that a deposed leader acknowledges.
 
-Both hand their results to a `Recorder`. The `watchdog` adds an event to the timeline, the log of everything but
-operations, whenever this process itself was late. Times without a unit in their name are monotonic nanoseconds.
+Both hand their results to a `Recorder`. The `record_own_stalls` adds an event to the timeline, the log of everything
+but operations, whenever this process itself was late. Times without a unit in their name are monotonic nanoseconds.
 """
 
 from __future__ import annotations
@@ -217,7 +217,7 @@ class Prober:
         self._recorder.operation(operation)
 
 
-async def watchdog(recorder: Recorder) -> None:
+async def record_own_stalls(recorder: Recorder) -> None:
     """Tick every 40 ms for ever; a tick more than 50 ms late becomes an event `tick` with `late` in ns."""
     expected = time.monotonic_ns()
     while True:
@@ -229,7 +229,7 @@ async def watchdog(recorder: Recorder) -> None:
             expected = time.monotonic_ns()
 
 
-RETRY_AFTER_S = 0.5
+RECONNECT_AFTER_S = 0.5
 """Seconds between two attempts to connect during an outage, so that logins take no CPU from the failover."""
 BACKLOG = 10
 """The most writes that a connection catches up on after a late answer. A thawed leader gets them without a pause."""
@@ -284,7 +284,7 @@ class PatientProber(Prober):
                 oldest_to_catch_up = now - BACKLOG * interval_ns
                 due = max(due + interval_ns, oldest_to_catch_up)
             else:
-                due = time.monotonic_ns() + round(RETRY_AFTER_S * 1e9)
+                due = time.monotonic_ns() + round(RECONNECT_AFTER_S * 1e9)
 
     async def _write(self) -> bool:
         """Write once, record the outcome and return whether the server answered without an error."""

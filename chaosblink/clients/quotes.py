@@ -10,34 +10,34 @@ from urllib.parse import quote, quote_plus
 
 import aiohttp
 
-FIELDS = ("error", "error_description", "message", "detail")
+REASON_FIELDS = ("error", "error_description", "message", "detail")
 """The keys of a JSON error that hold its reason."""
-LONGEST = 300
+MAX_QUOTE_CHARS = 300
 """Characters of a quotation."""
 TOKEN = r"(?=[\w.~+=-]*\d)[\w.~+=-]{32,}"
 """A word of 32 or more characters with a digit, which may be a token."""
 _SHORT_SECRET = 5
 """A secret of up to this many characters is removed only as a whole word, because it may be part of another."""
-POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
+NETWORK_POLICY_ADVICE = "let the namespace chaosblink pass your NetworkPolicies"
 """The advice for a request that gets no answer inside a cluster."""
 
 
-def reason(body: bytes) -> str:
+def error_reason(body: bytes) -> str:
     """Return the reason in a JSON object, or a short plain text; nothing for a page."""
     try:
         content = json.loads(body)
     except (ValueError, RecursionError):
         text = body.decode(errors="replace").strip()
-        return text if len(text) <= LONGEST and "<" not in text else ""
-    return in_fields(content) if isinstance(content, dict) else ""
+        return text if len(text) <= MAX_QUOTE_CHARS and "<" not in text else ""
+    return reason_in_fields(content) if isinstance(content, dict) else ""
 
 
-def in_fields(content: Mapping[str, Any]) -> str:
+def reason_in_fields(content: Mapping[str, Any]) -> str:
     """Return the fields in which OAuth and most APIs give their reason."""
-    return ": ".join(content[name] for name in FIELDS if content.get(name) and isinstance(content[name], str))
+    return ": ".join(content[name] for name in REASON_FIELDS if content.get(name) and isinstance(content[name], str))
 
 
-def safe(text: str, secrets: Iterable[str]) -> str:
+def without_secrets(text: str, secrets: Iterable[str]) -> str:
     """Return a text as one short line, without these secrets, possible tokens and control characters."""
     spellings = set()
     for secret in filter(None, secrets):
@@ -50,10 +50,10 @@ def safe(text: str, secrets: Iterable[str]) -> str:
         text = re.sub(pattern, "***", text)
     text = re.sub(TOKEN, "***", text)
     text = "".join(character if character.isprintable() else " " for character in text)
-    return " ".join(text.split())[:LONGEST]
+    return " ".join(text.split())[:MAX_QUOTE_CHARS]
 
 
-def unanswered(error: Exception, about_tls: str) -> str:
+def why_unanswered(error: Exception, about_tls: str) -> str:
     """Return why a request got no answer, without its URL, which may contain a secret."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         return f"{error.certificate_error}; {about_tls}"

@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class Search(Generic[T]):
+class HostSearch(Generic[T]):
     """Stays with a host until it fails, and then gives each new attempt another host until one succeeds.
 
     A fixed order or a steady rotation would keep sending attempts to a frozen host after another has taken over.

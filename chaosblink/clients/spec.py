@@ -11,7 +11,7 @@ from dataclasses import KW_ONLY, asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
-from chaosblink.clients.address_book import current
+from chaosblink.clients.address_book import current_instances
 from chaosblink.components.server import Known
 from chaosblink.history import PATIENT_KINDS, client_kind_of
 from chaosblink.instances import Instance, Service, Services, server_name_at
@@ -99,9 +99,9 @@ class Spec:
         """Return a spec whose clients take these routes, for example to one server instead of the service."""
         return replace(self, routes=self.routes | {route.name: asdict(route) for route in routes})
 
-    def of(self, component: str) -> list[Instance]:
+    def instances_of(self, component: str) -> list[Instance]:
         """Return the instances of one component, in the order given."""
-        return current(self.instances, component)
+        return current_instances(self.instances, component)
 
     def name_of(self, component: str, address: str, port: int = 0) -> str:
         """Return the instance of a component that is at this address or host name; the address itself when none is."""
@@ -114,7 +114,7 @@ class Spec:
     @property
     def known(self) -> Known:
         """The CA, secrets, servers and services that are needed to ask a server for its role."""
-        return Known(self._ca_file, self.secret, self.of, self.services)
+        return Known(self._ca_file, self.secret, self.instances_of, self.services)
 
     def _ca_file(self) -> str:
         """Return the first CA file that a route or a service names; empty if none does."""
@@ -124,7 +124,7 @@ class Spec:
 
     def secret(self, name: str) -> str:
         """Return a secret by its file's name; OSError if there is none."""
-        return secret(str(Path(self.secrets, name)))
+        return read_secret_file(str(Path(self.secrets, name)))
 
     def write(self, path: Path) -> Path:
         """Write as JSON (it holds no secrets, only names of their files)."""
@@ -146,6 +146,6 @@ def read_services(content: dict[str, Any]) -> Services:
     return {name: Service(**service) for name, service in content.get("services", {}).items()}
 
 
-def secret(path: str) -> str:
+def read_secret_file(path: str) -> str:
     """Return the value in a secret file, without its trailing newline; OSError when it cannot be read."""
     return Path(path).read_text(encoding="utf-8").strip("\n")

@@ -30,14 +30,14 @@ from chaosblink.platforms import Target
 from chaosblink.system import scalars
 
 LOGIN_INTERVAL_MS = 200
-LOGIN_DEADLINE = 5000
+LOGIN_DEADLINE_MS = 5000
 """Milliseconds after which a login times out."""
 BYSTANDER_INTERVAL_MS = 200
-DEADLINE = 2000
+BYSTANDER_DEADLINE_MS = 2000
 """Milliseconds after which a bystander's write times out."""
 EVERY_STORE_INTERVAL_MS = 100
 """The shortest interval in ms while a fault may hit any store."""
-LAST_ANSWER = 1000
+LAST_ANSWER_WITHIN_MS = 1000
 """Milliseconds that the end of a round waits for a patient write."""
 
 
@@ -57,7 +57,7 @@ _PATIENT_RATES = {
 }
 
 
-def clients(
+def client_spec(
     target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "", redis_wait: bool = False
 ) -> Spec:
     """Return the settings of a client process that drives these paths.
@@ -65,7 +65,7 @@ def clients(
     It stores its ids under the name `run`, and writes its history into `folder`. `book` is the file with the servers'
     current addresses. With `redis_wait`, a write counts only once a replica has confirmed it.
     """
-    platform_extras = extras.of(target)
+    platform_extras = extras.for_target(target)
     return Spec(
         run,
         str(folder),
@@ -78,14 +78,14 @@ def clients(
     )
 
 
-def logins(target: Target) -> Logins:
+def platform_logins(target: Target) -> Logins:
     """Return a platform's logins, for use outside a round."""
-    return logins_of(clients(target, run=LOGIN_PATH, folder=target.state, paths=[]))
+    return logins_of(client_spec(target, run=LOGIN_PATH, folder=target.state, paths=[]))
 
 
 def login_path() -> PathSpec:
     """Return the open-loop login at its usual rate, five a second."""
-    return PathSpec(LOGIN_PATH, LOGIN_INTERVAL_MS, LOGIN_DEADLINE)
+    return PathSpec(LOGIN_PATH, LOGIN_INTERVAL_MS, LOGIN_DEADLINE_MS)
 
 
 def login_paths(spec: Spec) -> list[PathSpec]:
@@ -98,7 +98,7 @@ def focus_paths(component: str, set_number: int) -> list[PathSpec]:
 
     `set_number` is ignored for a store without sets. If there is no path, the logins measure the fault.
     """
-    server_class = components.KNOWN.get(components.store_for(component))
+    server_class = components.SERVER_CLASSES.get(components.store_served_by(component))
     if server_class is None:
         return []
     store = f"{server_class.name}-{set_number}" if server_class.has_sets else server_class.name
@@ -108,10 +108,10 @@ def focus_paths(component: str, set_number: int) -> list[PathSpec]:
     ]
 
 
-def every_stores_paths(spec: Spec) -> list[PathSpec]:
+def paths_of_all_stores(spec: Spec) -> list[PathSpec]:
     """Return the paths of all stores, slowed down so that they can run together, for a fault that may hit any."""
     paths = []
-    for store in stores.written_to(spec):
+    for store in stores.names_on_platform(spec):
         component, _, set_number = store.partition("-")
         paths += focus_paths(component, int(set_number or 1))
     return [replace(path, interval_ms=max(path.interval_ms, EVERY_STORE_INTERVAL_MS)) for path in paths]
@@ -121,46 +121,51 @@ def bystander_paths(focus: list[PathSpec], also_used: Iterable[str], every_store
     """Return a slow writer for every store that is not under fault, and a slow client of each path in `also_used`."""
     in_focus = {path.path.partition("/")[0] for path in focus}
     bystanders = [store for store in every_store if store not in in_focus]
-    writers = [PathSpec(f"{store}/persistent", BYSTANDER_INTERVAL_MS, DEADLINE, connections=4) for store in bystanders]
+    writers = [
+        PathSpec(f"{store}/persistent", BYSTANDER_INTERVAL_MS, BYSTANDER_DEADLINE_MS, connections=4)
+        for store in bystanders
+    ]
     already_running = {path.path for path in (*focus, *writers)}
     further = [path for path in also_used if path not in already_running]
-    return writers + [PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms=usable_paths()[path]) for path in further]
+    return writers + [
+        PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms=deadlines_of_optional_paths()[path]) for path in further
+    ]
 
 
 def patient_paths(spec: Spec, focus: list[PathSpec]) -> list[PathSpec]:
     """Return the patient writers of the stores in focus. With N stores, each writes N times less often."""
     names_in_focus = dict.fromkeys(store_of(path.path) for path in focus)
-    stores_in_focus = [stores.of(spec, name) for name in names_in_focus if stores.is_store(name)]
+    stores_in_focus = [stores.store_named(spec, name) for name in names_in_focus if stores.is_store(name)]
     rates = {path: _PATIENT_RATES[client_kind_of(path)] for store in stores_in_focus for path in store.patient_paths()}
     return [
-        PathSpec(path, rate.interval_ms * len(stores_in_focus), LAST_ANSWER, rate.connections)
+        PathSpec(path, rate.interval_ms * len(stores_in_focus), LAST_ANSWER_WITHIN_MS, rate.connections)
         for path, rate in rates.items()
     ]
 
 
-def usable_paths() -> dict[str, int]:
+def deadlines_of_optional_paths() -> dict[str, int]:
     """Return the paths that an experiment may add, each with its deadline in ms.
 
     Stores with sets are left out, because they always have writers.
     """
-    server_classes = [server for server in components.KNOWN.values() if not server.has_sets]
+    server_classes = [server for server in components.SERVER_CLASSES.values() if not server.has_sets]
     return {f"{server.name}/{client}": server.deadline_ms for server in server_classes for client in server.intervals}
 
 
-def allowed(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
+def allowed_paths(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
     """Leave out the paths of stores that the platform lacks, and those that our account there may not use."""
-    present_stores = stores.written_to(spec)
+    present_stores = stores.names_on_platform(spec)
 
     def is_possible(path: PathSpec) -> bool:
         store = store_of(path.path)
         if not stores.is_store(store):  # such as `login`
             return True
-        return store in present_stores and stores.of(spec, store).serves(path)
+        return store in present_stores and stores.store_named(spec, store).serves(path)
 
     return [path for path in paths if is_possible(path)]
 
 
-def own_paths(spec: Spec) -> list[PathSpec]:
+def application_paths(spec: Spec) -> list[PathSpec]:
     """Return the paths that probe the user's own application over HTTP.
 
     `limit` is the longest response time that the user accepts, so the deadline is never shorter than that.
@@ -169,7 +174,7 @@ def own_paths(spec: Spec) -> list[PathSpec]:
     for name, service in spec.services.items():
         if name.startswith(USER_PATH_PREFIX):
             path = user_path_name(name.removeprefix(USER_PATH_PREFIX), service.settings)
-            limit_ms = scalars.duration(service.settings.get("limit", 0), "ms")
-            deadline_ms = max(LOGIN_DEADLINE, limit_ms)
+            limit_ms = scalars.parse_duration(service.settings.get("limit", 0), "ms")
+            deadline_ms = max(LOGIN_DEADLINE_MS, limit_ms)
             paths.append(PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms, limit_ms=limit_ms))
     return paths

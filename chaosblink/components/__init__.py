@@ -16,7 +16,7 @@ from chaosblink.components.server import Server
 from chaosblink.components.target import Target
 from chaosblink.system.plugins import installed, load
 
-LEADING = frozenset({"leader", "primary", "master"})
+LEADER_ROLES = frozenset({"leader", "primary", "master"})
 """The names of the role that only one instance may have, or one of each set."""
 
 
@@ -36,43 +36,43 @@ class _Installed(Mapping[str, type[Server]]):
         return name in installed("components") or name in installed("stores") or bool(other_servers.class_of(str(name)))
 
     def __iter__(self) -> Iterator[str]:
-        return iter(registry.names())
+        return iter(registry.component_names())
 
     def __len__(self) -> int:
-        return len(registry.names())
+        return len(registry.component_names())
 
 
-KNOWN = _Installed()
+SERVER_CLASSES = _Installed()
 """The class of every component, by its name."""
 
 
-def describable() -> list[str]:
+def platform_file_kinds() -> list[str]:
     """Return the components that a platform file can describe: stores, and those with their own subclass of `Entry`."""
-    return [name for name in KNOWN if name in installed("stores") or KNOWN[name].entry is not Entry]
+    return [name for name in SERVER_CLASSES if name in installed("stores") or SERVER_CLASSES[name].entry is not Entry]
 
 
-def entry_of(name: str) -> type[Entry]:
+def entry_class(name: str) -> type[Entry]:
     """Return a component's `Entry` class. For a store, that is a new subclass which adds its `options`."""
-    declared = KNOWN[name].entry
+    declared = SERVER_CLASSES[name].entry
     is_store = name not in installed("components") and not other_servers.class_of(name)
     options = load("stores", name).options if is_store else {}
     option_settings = {key: Setting("one line of text", default=default) for key, default in options.items()}
     return type(declared.__name__, (declared,), {"settings": {**option_settings, **declared.settings}})
 
 
-def classes(target: Target) -> Mapping[str, type[Server]]:
+def server_classes_of(target: Target) -> Mapping[str, type[Server]]:
     """Return the classes that check a platform's components: its `component_classes`, or else the installed ones."""
-    return KNOWN if target.component_classes is None else target.component_classes
+    return SERVER_CLASSES if target.component_classes is None else target.component_classes
 
 
-def of(target: Target, name: str) -> Server:
+def for_target(target: Target, name: str) -> Server:
     """Return the component of that name; PlatformError for an unknown name."""
     server_class = other_servers.class_of(name) or registry.server_class(name, target.component_classes)
     return server_class(target)
 
 
-def store_for(name: str) -> str:
+def store_served_by(name: str) -> str:
     """Return the component whose writes show a fault in this one: for a proxy, the store behind it; else itself."""
-    if name in KNOWN and KNOWN[name].store_behind:
-        return KNOWN[name].store_behind
+    if name in SERVER_CLASSES and SERVER_CLASSES[name].store_behind:
+        return SERVER_CLASSES[name].store_behind
     return name

@@ -15,7 +15,7 @@ from typing import Any, Self
 from chaosblink.instances import Instance
 from chaosblink.recording.verdicts import says_lost
 
-WRONG_ACCOUNT = "correct the account in {accounts}"
+WRONG_ACCOUNT_REMEDY = "correct the account in {accounts}"
 """The remedy that products share for a refused login."""
 
 
@@ -49,7 +49,7 @@ class Failure:
         return says_lost(self.why) if self.lost is None else self.lost > 0
 
 
-class Likely(str):
+class LikelyCause(str):
     """A product's advice on a failure: a string, which also keeps its `parts` so that a report can show them apart."""
 
     parts: list[str]

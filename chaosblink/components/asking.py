@@ -58,22 +58,22 @@ async def _ask_and_close(link: Link, within_s: float) -> tuple[Any | None, BaseE
         await link.close()
 
 
-def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
+def reply_or_none(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
     """Return the instance's reply over a new connection, or None if it does not arrive in time."""
     reply, _ = asyncio.run(_ask_and_close(question.link(instance, known), within_s))
     return reply
 
 
 def reply_or_raise(question: Question, instance: Instance, known: Known, within_s: float) -> Any:
-    """Like `reply_once`, but raise the client library's error, or TimeoutError."""
+    """Like `reply_or_none`, but raise the client library's error, or TimeoutError."""
     reply, error = asyncio.run(_ask_and_close(question.link(instance, known), within_s))
     if error is not None:
         raise error
     return reply
 
 
-def answer(server_class: ServerClass, instance: Instance, known: Known, within_s: float) -> Answer:
+def ask_for_role(server_class: ServerClass, instance: Instance, known: Known, within_s: float) -> Answer:
     """Return the instance's role and the leaders that it sees; the role is "" if it does not answer."""
     question = server_class.asks(known)
-    reply = reply_once(question, instance, known, within_s)
+    reply = reply_or_none(question, instance, known, within_s)
     return server_class.understood(reply, instance, known)

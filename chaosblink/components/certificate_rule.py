@@ -1,7 +1,8 @@
 """The conformance rule that every product with TLS has: no certificate has expired, or is about to.
 
 A conformance rule only reads a running cluster, and yields what would spoil a failover. A product builds this one with
-`certificate_rule`. It passes a reader, a function that fetches one server's certificate, usually through `presented`.
+`certificate_rule`. It passes a reader, a function that fetches one server's certificate, usually through
+`fetch_certificate`.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import NamedTuple
 
 from cryptography import x509
 
-from chaosblink.components.questions import PATIENCE_S
+from chaosblink.components.questions import REPLY_TIMEOUT_S
 from chaosblink.components.rules import SILENT, Finding, Found, NotApplicable, Reader, Risk, Rule, Servers, Step
 from chaosblink.instances import Instance
 
@@ -29,20 +30,20 @@ _MOST_OWN_CAS = 20
 """A file with more CAs is a system's bundle, which its distribution renews."""
 
 
-class Presented(NamedTuple):
+class ServerCertificate(NamedTuple):
     """A server's certificate, and the trusted CA that has signed it, if that is the user's own."""
 
     own: x509.Certificate
     issuer: x509.Certificate | None
 
 
-def presented(
+def fetch_certificate(
     server: Instance,
     ca_file: str,
     host: str = "",
     own: str = "",
     begin: Callable[[socket.socket], bool] = lambda _: True,
-) -> Presented | None:
+) -> ServerCertificate | None:
     """Return a server's certificate, valid or not, without sending a secret.
 
     `own` is the file of our client certificate. `begin` does what the protocol needs before the handshake; if it finds
@@ -53,14 +54,14 @@ def presented(
     context.verify_mode = ssl.CERT_NONE
     if own:
         context.load_cert_chain(own)
-    with socket.create_connection((server.address, server.port), PATIENCE_S) as plain:
+    with socket.create_connection((server.address, server.port), REPLY_TIMEOUT_S) as plain:
         if not begin(plain):
             return None
         with context.wrap_socket(plain, server_hostname=host or server.address) as secured:
             certificate = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
             with suppress(OSError):  # a server logs an error if the connection just ends
                 secured.unwrap()
-    return Presented(certificate, _issuer_among_own_cas(certificate, ca_file))
+    return ServerCertificate(certificate, _issuer_among_own_cas(certificate, ca_file))
 
 
 def _issuer_among_own_cas(certificate: x509.Certificate, ca_file: str) -> x509.Certificate | None:
@@ -72,7 +73,7 @@ def _issuer_among_own_cas(certificate: x509.Certificate, ca_file: str) -> x509.C
     return max(issuers, key=lambda ca: ca.not_valid_after_utc, default=None)
 
 
-def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None], reload: str) -> Rule:
+def certificate_rule(kind: str, experiment: str, reader: Reader[ServerCertificate | None], reload: str) -> Rule:
     """Return the rule for the product `kind`.
 
     `experiment` is the fault experiment that would show the harm. `reload` tells the user how a running server gets its
@@ -90,7 +91,7 @@ def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None
     )
 
 
-def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
+def _expiring(servers: Servers, reader: Reader[ServerCertificate | None]) -> Found:
     """Yield a finding for each certificate of a server or of its CA that has expired, or soon will."""
     if servers.is_endpoint:  # a managed service, whose provider renews the certificates
         raise NotApplicable

@@ -19,9 +19,9 @@ from typing import Any, ClassVar
 
 from chaosblink.instances import Service
 
-CA = "ca.crt"
+CA_CERT_KEY = "ca.crt"
 """The name of the account's value that holds the CA's certificate."""
-Values = dict[str, str]
+EntryValues = dict[str, str]
 """An entry's settings and the values of its account, by name."""
 
 
@@ -46,7 +46,7 @@ USERNAME = Setting("a name", from_account=True)
 CONNECTION_BUDGET = "connection_budget"
 """The setting that limits how many connections the run's clients open to a store."""
 CONNECTION_BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9][0-9]{2,4}")
-TLS = "tls"
+TLS_KEY = "tls"
 """The key that demands TLS and a certificate for the service's name, by default from one of the system's CAs."""
 TLS_SETTING = Setting("true or false", "yes|no", in_cluster=False)
 CERTIFIED_NAMES = "certified_names"
@@ -76,11 +76,11 @@ def refuse_unknown_security(options: Mapping[str, str], known: Collection[str]) 
             raise ValueError(f"its option {name} is not supported, so no password was sent; use a URL without it")
 
 
-def with_system_ca(values: Values, wanted: bool) -> Values:
+def with_system_ca(values: EntryValues, wanted: bool) -> EntryValues:
     """Return an entry's values with the system's CAs, if it needs some and has none of its own."""
     from chaosblink.components.tls import system_certificates  # small helper processes should not load OpenSSL
 
-    return values | {CA: system_certificates()} if wanted and CA not in values else values
+    return values | {CA_CERT_KEY: system_certificates()} if wanted and CA_CERT_KEY not in values else values
 
 
 class Entry:
@@ -98,7 +98,7 @@ class Entry:
     needs_account: ClassVar[bool] = False
     account: ClassVar[tuple[str, ...]] = ()
     """The values that an account must have, if the entry names one."""
-    optional_account: ClassVar[tuple[str, ...]] = ("password", CA)
+    optional_account: ClassVar[tuple[str, ...]] = ("password", CA_CERT_KEY)
     account_of: ClassVar[str] = ""
     """The product whose account and settings this one uses; the file must describe that too."""
     has_data: ClassVar[bool] = True
@@ -115,7 +115,7 @@ class Entry:
     """Whether its writers enforce that budget themselves. They must if a server keeps connections that we closed."""
 
     @classmethod
-    def from_url(cls, url: Url) -> Values:
+    def from_url(cls, url: Url) -> EntryValues:
         """Return what a URL says: settings, the `password`, and the paths of other values of the account.
 
         ValueError with the next step for what its clients cannot do; the message never quotes the URL.
@@ -123,7 +123,7 @@ class Entry:
         return {name: value for name, value in (("username", url.username), ("password", url.password)) if value}
 
     @classmethod
-    def from_caller(cls, written: Mapping[str, Any]) -> Values:  # noqa: ARG003
+    def from_caller(cls, written: Mapping[str, Any]) -> EntryValues:  # noqa: ARG003
         """Return the values that the user's environment variables add to an entry without a URL, as `from_url` does."""
         return {}
 
@@ -140,7 +140,7 @@ class Entry:
         return [key for key, needed in needs.items() if needed]
 
     @classmethod
-    def values(cls, written: Mapping[str, str], found: Mapping[str, str], named: Mapping[str, str]) -> Values:
+    def values(cls, written: Mapping[str, str], found: Mapping[str, str], named: Mapping[str, str]) -> EntryValues:
         """Return an entry's values, merged from three sources. A later source overrides an earlier one.
 
         `found` is everything in the account's Secret or URL, `named` are the values whose source the file names one by
@@ -152,7 +152,7 @@ class Entry:
         return {**account, **named, **settings}
 
     @classmethod
-    def needed(cls, values: Values) -> tuple[str, ...]:  # noqa: ARG003
+    def needed(cls, values: EntryValues) -> tuple[str, ...]:  # noqa: ARG003
         """Return the names that `values` must have, if the entry names an account."""
         return cls.account
 
@@ -162,7 +162,7 @@ class Entry:
         yield from ()
 
     @classmethod
-    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+    def for_clients(cls, values: EntryValues, host: str) -> tuple[EntryValues, EntryValues]:
         """Split the values into a `Service`'s settings and its secrets. `host` is the service's DNS name."""
         defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
         settings = {name: value for name, value in values.items() if name in cls.settings}

@@ -15,12 +15,12 @@ import httpx
 from requests.adapters import HTTPAdapter
 from urllib3.util import create_urllib3_context
 
-from chaosblink.components.questions import PATIENCE_S
-from chaosblink.components.tls import lenient, trust
+from chaosblink.components.questions import REPLY_TIMEOUT_S
+from chaosblink.components.tls import context_trusting, without_strict_x509
 from chaosblink.instances import authority
 
 
-class Trusting(Protocol):
+class HasCaFile(Protocol):
     """Any object that names the file of the platform's CA."""
 
     @property
@@ -37,16 +37,16 @@ def plain(address: str, port: int) -> httpx.Client:
     By default, httpx loads the machine's CAs for each client, which takes 60 ms of CPU.
     """
     base = f"http://{authority(address, port)}"
-    return httpx.Client(base_url=base, verify=_TRUSTS_NOBODY, timeout=PATIENCE_S, trust_env=False)
+    return httpx.Client(base_url=base, verify=_TRUSTS_NOBODY, timeout=REPLY_TIMEOUT_S, trust_env=False)
 
 
-def client(target: Trusting, address: str, port: int, host: str = "", **settings: Any) -> httpx.Client:
+def client(target: HasCaFile, address: str, port: int, host: str = "", **settings: Any) -> httpx.Client:
     """Return a client for `https://address:port`; `host` is the name in SNI, certificate and Host header."""
     http = httpx.Client(
         base_url=f"https://{authority(address, port)}",
         verify=_cached_tls_context(str(target.ca_file)),
         trust_env=False,
-        **{"timeout": PATIENCE_S, **settings},
+        **{"timeout": REPLY_TIMEOUT_S, **settings},
     )
     if host:
         http.headers["Host"] = host
@@ -54,10 +54,10 @@ def client(target: Trusting, address: str, port: int, host: str = "", **settings
     return http
 
 
-_cached_tls_context = lru_cache(trust)
+_cached_tls_context = lru_cache(context_trusting)
 
 
-class Named(HTTPAdapter):
+class FixedHostnameAdapter(HTTPAdapter):
     """For clients based on `requests` (hvac): a server at an IP address must present a certificate for this name."""
 
     def __init__(self, host: str) -> None:
@@ -67,4 +67,4 @@ class Named(HTTPAdapter):
     def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
         """Make every connection request and verify this name."""
         options |= {"server_hostname": self._host, "assert_hostname": self._host}
-        super().init_poolmanager(*arguments, **options, ssl_context=lenient(create_urllib3_context()))
+        super().init_poolmanager(*arguments, **options, ssl_context=without_strict_x509(create_urllib3_context()))

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 
-NAME, INSTANCE, COMPONENT = (f"app.kubernetes.io/{key}" for key in ("name", "instance", "component"))
+NAME_LABEL, INSTANCE_LABEL, COMPONENT_LABEL = (f"app.kubernetes.io/{key}" for key in ("name", "instance", "component"))
 """Kubernetes' recommended labels."""
 PROXY_OR_EXPORTER = re.compile("pool|bouncer|proxy|exporter|pgcat|odyssey")
 """Containers with these names or images listen on a server's port, but are not servers."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-PATIENCE_S = 3.0
+REPLY_TIMEOUT_S = 3.0
 """Seconds after which a server counts as not answering. A connection through a pooler takes up to 1.2 s on a machine
 with a load of twenty per core."""
 

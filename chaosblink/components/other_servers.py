@@ -14,18 +14,18 @@ from typing import ClassVar
 
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.questions import Answer
-from chaosblink.components.server import Findings, Server
-from chaosblink.components.waits import Wait
+from chaosblink.components.server import RedundancyFindings, Server
+from chaosblink.components.waits import FailoverWait
 from chaosblink.instances import Instance
 
-SERVERS = "servers"
+SERVERS_KEY = "servers"
 """The key of a platform file for servers that are no store, and the component that stands for every server in it."""
-PREFIX = f"{SERVERS}."
+OTHER_SERVER_PREFIX = f"{SERVERS_KEY}."
 
 
-def is_other(component: str) -> bool:
+def is_other_server(component: str) -> bool:
     """Return whether a component is an entry of `servers`."""
-    return component.startswith(PREFIX)
+    return component.startswith(OTHER_SERVER_PREFIX)
 
 
 class _NoClients(Entry):
@@ -39,7 +39,7 @@ class _NoClients(Entry):
 class OtherServer(Server):
     """A server whose protocol is unknown. We only check that its process runs."""
 
-    name = PREFIX  # `class_of` makes a subclass with the full name
+    name = OTHER_SERVER_PREFIX  # `class_of` makes a subclass with the full name
     port = 0
     entry = _NoClients
 
@@ -51,7 +51,7 @@ class OtherServer(Server):
 class EveryServer(Server):
     """The whole platform, for faults that may hit any of its servers. It is redundant if every component is."""
 
-    name = SERVERS
+    name = SERVERS_KEY
     title = "the servers"
     port = 0
 
@@ -63,15 +63,15 @@ class EveryServer(Server):
         other = class_of(name)
         return other(self.target) if other else super().neighbour(name)
 
-    def examine(self) -> Findings:
+    def examine(self) -> RedundancyFindings:
         """Return why each component that cannot lose a server now cannot."""
         components_in_file = self.target.parts
         names = list(components_in_file or dict.fromkeys(server.component for server in self.instances()))
         redundancies = [self.neighbour(name).redundant() for name in names]
         troubles = [redundancy.why for redundancy in redundancies if not redundancy.ok]
-        return Findings(troubles, summary=f"{len(self.instances())} in service")
+        return RedundancyFindings(troubles, summary=f"{len(self.instances())} in service")
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return the failover timeouts of every component, because it is not yet known which the fault will hit."""
         names = dict.fromkeys(each.component for each in self.instances())
         return [replace(wait, component=name) for name in names for wait in self.neighbour(name).waits()]
@@ -80,6 +80,8 @@ class EveryServer(Server):
 @cache
 def class_of(component: str) -> type[Server] | None:
     """Return the class of one of these components; None for any other name."""
-    if is_other(component):
-        return type("OtherServer", (OtherServer,), {"name": component, "title": component.removeprefix(PREFIX)})
-    return EveryServer if component == SERVERS else None
+    if is_other_server(component):
+        return type(
+            "OtherServer", (OtherServer,), {"name": component, "title": component.removeprefix(OTHER_SERVER_PREFIX)}
+        )
+    return EveryServer if component == SERVERS_KEY else None

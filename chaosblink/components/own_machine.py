@@ -37,7 +37,7 @@ def has_connection(server: Endpoint, client: Endpoint) -> bool:
     return False
 
 
-def serves(program: str, addresses: Collection[str], port: int) -> bool:
+def program_listens_at(program: str, addresses: Collection[str], port: int) -> bool:
     """Return whether the port belongs to a process whose command begins with the pattern `program`."""
     endpoints = {(address, port) for address in (*addresses, *_EVERY_ADDRESS)}
     command = re.compile(rf"{_OPTIONAL_INTERPRETER}{_OPTIONAL_FOLDER}({program})( |$)")

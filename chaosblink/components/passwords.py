@@ -1,8 +1,8 @@
 """Keeps a stale password from locking its account: after one server has refused it, no further server gets it.
 
-Our checks ask many servers in parallel, and each refusal may count towards a lockout. They run inside `tried_once`, and
-surround each login with `login`. The clients that measure a fault run outside it, because they must retry as an
-application does.
+Our checks ask many servers in parallel, and each refusal may count towards a lockout. They run inside
+`stop_at_first_refusal`, and surround each login with `login`. The clients that measure a fault run outside it, because
+they must retry as an application does.
 """
 
 from __future__ import annotations
@@ -69,11 +69,11 @@ class _Account:
 
 
 _accounts: dict[tuple[str, str], _Account] | None = None
-"""By user and password, within `tried_once`; None outside it."""
+"""By user and password, within `stop_at_first_refusal`; None outside it."""
 
 
 @contextmanager
-def tried_once() -> Iterator[None]:
+def stop_at_first_refusal() -> Iterator[None]:
     """Send each password to one new server at a time, and to none after its first refusal. Blocks may be nested."""
     global _accounts
     outer = _accounts
@@ -85,7 +85,7 @@ def tried_once() -> Iterator[None]:
         _accounts = outer
 
 
-def login(
+def guard_login(
     user: str, password: str, address: Address, refused: Callable[[str], Exception]
 ) -> AbstractContextManager[None]:
     """Return the context for one login. It raises `refused` with the reason if the password must not be sent."""

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from chaosblink.components import names
-from chaosblink.components.entry import CA
-from chaosblink.components.link import PATIENCE_S as PATIENCE_S
+from chaosblink.components import dns_cache
+from chaosblink.components.entry import CA_CERT_KEY
+from chaosblink.components.link import REPLY_TIMEOUT_S as REPLY_TIMEOUT_S
 from chaosblink.components.link import Link as Link
 from chaosblink.components.link import Page as Page
 from chaosblink.instances import Instance, Service, authority, server_name_at
@@ -76,7 +76,7 @@ class Http(Question):
     @property
     def needs(self) -> tuple[str, ...]:  # type: ignore[override]
         """Files that the query needs."""
-        return (CA,) if self.host else ()
+        return (CA_CERT_KEY,) if self.host else ()
 
     def link(self, instance: Instance, known: Known) -> Link:
         from chaosblink.components.standard_links import HttpLink
@@ -85,7 +85,7 @@ class Http(Question):
         if not self.host:
             return HttpLink(f"http://{url}", host="", ca_file="", body=self.body, headers=dict(self.headers))
         if service := known.services.get(instance.component):
-            name_in_certificate = names.certified(service, instance.address, instance.port, self.host)
+            name_in_certificate = dns_cache.certificate_name(service, instance.address, instance.port, self.host)
             ca_file = service.ca_file
         else:
             name_in_certificate = self.host
@@ -121,7 +121,7 @@ class Call(Question):
         from chaosblink.components.standard_links import CallLink
 
         service = known.services.get(instance.component, Service())
-        return CallLink(lambda: self.connect(instance, service, PATIENCE_S), self.ask)
+        return CallLink(lambda: self.connect(instance, service, REPLY_TIMEOUT_S), self.ask)
 
 
 Ask = Callable[[Question], Any]

@@ -13,7 +13,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.plugins import installed, load
 
 
-def names() -> list[str]:
+def component_names() -> list[str]:
     """Return the names of the installed components, with the stores last."""
     return list(dict.fromkeys([*sorted(installed("components")), *installed("stores")]))
 
@@ -26,7 +26,7 @@ def server_class(name: str, replacements: Mapping[str, Any] | None = None) -> An
         return load("components", name)
     if name in installed("stores"):
         return store_class(name).server
-    raise PlatformError(f"no component is called {name!r}; there are {', '.join(names())}")
+    raise PlatformError(f"no component is called {name!r}; there are {', '.join(component_names())}")
 
 
 def store_class(name: str) -> Any:

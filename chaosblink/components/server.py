@@ -20,10 +20,10 @@ from chaosblink.components.advice import Advice
 from chaosblink.components.disk import Disk
 from chaosblink.components.entry import Entry
 from chaosblink.components.library import Library as Library
-from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
+from chaosblink.components.questions import REPLY_TIMEOUT_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
 from chaosblink.components.target import Target
-from chaosblink.components.waits import Wait
+from chaosblink.components.waits import FailoverWait
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError, Service, Services, one_line
 from chaosblink.waiting import Timeout, until
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from chaosblink.judgement.checkers.rounds import Round
     from chaosblink.recording.readiness import Size
 
-CATCHES_UP_S = 10.0
+MAX_FOLLOWER_LAG_S = 10.0
 """A follower is in service if it lags behind its leader by no more than this."""
 
 
@@ -44,7 +44,7 @@ class Redundancy(NamedTuple):
     why: str
 
 
-class Findings(NamedTuple):
+class RedundancyFindings(NamedTuple):
     """A line for each thing that keeps a component from being redundant, and what to say if there is none."""
 
     troubles: list[str]
@@ -209,8 +209,8 @@ class Server:
 
         password = "" if isinstance(question, Http | Line) else self.service.value("password")
         address = instance.address, instance.port
-        with passwords.login(self.service.value("username"), password, address, ConnectionError):
-            return asking.reply_or_raise(question, instance, self.known, PATIENCE_S)
+        with passwords.guard_login(self.service.value("username"), password, address, ConnectionError):
+            return asking.reply_or_raise(question, instance, self.known, REPLY_TIMEOUT_S)
 
     def answer(self, instance: Instance) -> Answer:
         """Query the server's current role and views; the role is "" if it does not answer."""
@@ -260,13 +260,13 @@ class Server:
         """Return a line for each thing that keeps it from being redundant."""
         return self.examine().troubles
 
-    def examine(self) -> Findings:
+    def examine(self) -> RedundancyFindings:
         """Check that all servers are there and work, that one of each set leads, and then the replication."""
         answers = self.answers()
         troubles = [f"{one.name} {answer.trouble}" for one, answer in answers.items() if answer.trouble]
         troubles = troubles or self.target.lacks(self.name)
         if not self.leading:
-            return Findings(troubles, f"{len(answers)} in service")
+            return RedundancyFindings(troubles, f"{len(answers)} in service")
         sets = self.by_set(list(answers))
         followers_by_leader = {}
         for number, members in sets.items():
@@ -278,9 +278,9 @@ class Server:
                 names = ", ".join(one.name for one in leaders)
                 troubles.append(f"{len(leaders)} servers lead{where}: {names}" if names else f"0 servers lead{where}")
         if troubles:
-            return Findings(troubles)
+            return RedundancyFindings(troubles)
         if self.service.has(MANAGED_ENDPOINT):  # a managed service hides its followers
-            return Findings([], "the endpoint leads to a server that takes writes")
+            return RedundancyFindings([], "the endpoint leads to a server that takes writes")
         return self.replication(followers_by_leader)
 
     def by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
@@ -289,10 +289,10 @@ class Server:
             return {1: instances}
         return {one.ordinal + 1: [each for each in instances if each.ordinal == one.ordinal] for one in instances}
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """Check that writes reach the followers that `led` lists for each leader; by default by their `position`."""
         troubles = [line for leader, others in led.items() for line in self._lagging(leader, others)]
-        return Findings(troubles, f"{len(self.instances())} in service")
+        return RedundancyFindings(troubles, f"{len(self.instances())} in service")
 
     def _lagging(self, leader: Instance, followers: list[Instance]) -> list[str]:
         """Return a line for each follower that does not reach the leader's present position in time."""
@@ -300,7 +300,7 @@ class Server:
             behind = self._left_behind(leader, followers)
         except Exception as error:  # client libraries raise their own types
             return [f"it is not known whether the writes of {leader.name} reach the others ({one_line(error)})"]
-        late = f"receives no new writes from {leader.name} within {CATCHES_UP_S:g} s"
+        late = f"receives no new writes from {leader.name} within {MAX_FOLLOWER_LAG_S:g} s"
         return [f"{one.name} {self._why_behind(one) or late}" for one in behind]
 
     def _why_behind(self, follower: Instance) -> str:  # noqa: ARG002
@@ -332,7 +332,7 @@ class Server:
 
         behind = list(followers)
         with suppress(Timeout):
-            until(all_arrived, CATCHES_UP_S, f"the writes of {leader.name} reach the others", every=0.3)
+            until(all_arrived, MAX_FOLLOWER_LAG_S, f"the writes of {leader.name} reach the others", every=0.3)
         return behind
 
     def size_if_leading(self, instance: Instance) -> Size | None:  # noqa: ARG002
@@ -385,7 +385,7 @@ class Server:
         """Return the longest outage that the live configuration allows; PlatformError if there is no such bound."""
         raise PlatformError(f"{self.name} has no formula for its longest outage")
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return the waits of a failover that the account may read; the report explains an outage with them."""
         return []
 
@@ -393,4 +393,4 @@ class Server:
         """Return the complete reply; None if there is none."""
         from chaosblink.components import asking
 
-        return asking.reply_once(self.asks(self.known), instance, self.known, PATIENCE_S)
+        return asking.reply_or_none(self.asks(self.known), instance, self.known, REPLY_TIMEOUT_S)

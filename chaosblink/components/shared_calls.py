@@ -79,7 +79,9 @@ class SharedCalls:
                 self._last_tick = time.monotonic(), self._stalled_s()
         return future.result()
 
-    def fairly(self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1) -> T:
+    def retry_if_stalled(
+        self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1
+    ) -> T:
         """Call a function, and retry it if it fails while this process stalls. Callers pass this method to `start`.
 
         A call fails if it raises, or if `is_answer` rejects its result.

@@ -26,7 +26,7 @@ ASK_TIMEOUT_S = 3.0
 """Seconds for which `Signs.ask` should wait for a server."""
 
 
-class Guess(NamedTuple):
+class ProposedValue(NamedTuple):
     """A value that `describe` proposes for a setting, and the comment that it prints if the value is not certain."""
 
     value: str
@@ -70,7 +70,7 @@ class Told:
     """Where the values of the successful login came from, as in `{"password": "container:VARIABLE"}`."""
     lacks: Mapping[str, str] = field(default_factory=dict)
     """The values of the account that the user must supply, each with the reason."""
-    settings: Mapping[str, Guess] = field(default_factory=dict)
+    settings: Mapping[str, ProposedValue] = field(default_factory=dict)
     """Proposed settings of the entry. They override those from `Signs.settings`."""
     waits_s: int = 0
     """How many seconds pass before a failover begins; 0 if it is not known."""
@@ -178,7 +178,7 @@ class Signs:
         """Complete a server's report from those of the servers that are already in the file, which come by kind."""
         return told
 
-    def settings(self, facts: ContainerFacts, /) -> dict[str, Guess]:  # noqa: ARG002
+    def settings(self, facts: ContainerFacts, /) -> dict[str, ProposedValue]:  # noqa: ARG002
         """Propose the entry's settings from the definition of a container."""
         return {}
 

@@ -19,7 +19,7 @@ from typing import Any
 import aiohttp
 
 from chaosblink.components.link import Link, Page
-from chaosblink.components.tls import trust
+from chaosblink.components.tls import context_trusting
 from chaosblink.instances import Instance
 
 NO_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -39,7 +39,7 @@ class HttpLink(Link):
         self._host = host or None
         self._body = body
         self._headers = headers
-        self._context = trust(ca_file) if host else NO_TLS
+        self._context = context_trusting(ca_file) if host else NO_TLS
         self._client: aiohttp.ClientSession | None = None
 
     async def reply(self) -> Page:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 from chaosblink.components import registry
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
-from chaosblink.system.holder import handed_on
+from chaosblink.system.holder import shared_with_children
 
 if TYPE_CHECKING:
     from chaosblink.judgement.promises import Promise
@@ -107,7 +107,7 @@ class Target:
         """Return why the machine is too small for an experiment that needs these cores; empty if it is not."""
         return ""
 
-    def lighter(self) -> str:
+    def option_for_fewer_servers(self) -> str:
         """Return the option that leaves out the platform's optional servers; empty if it has none."""
         return ""
 
@@ -115,15 +115,15 @@ class Target:
         """Return why this platform does not allow a fault (the capability that is missing), empty when it does."""
         return ""
 
-    def cannot_restart_in_partition(self) -> str:
+    def why_restart_ends_partition(self) -> str:
         """Return why a server that restarts would leave its partition; empty if it stays cut off."""
         return ""
 
-    def reached_by(self, instance: Instance) -> list[str]:  # noqa: ARG002
+    def answering_peers(self, instance: Instance) -> list[str]:  # noqa: ARG002
         """Return the names of the peers that answer the instance; empty if the platform cannot tell."""
         return []
 
-    def hears_clients(self, instance: Instance, within: float) -> bool | None:  # noqa: ARG002
+    def answers_clients(self, instance: Instance, within: float) -> bool | None:  # noqa: ARG002
         """Return whether the instance answers the run's clients within these seconds; None if that is not known."""
         return None
 
@@ -143,7 +143,7 @@ class Target:
         """Return the current end of the instance's log, for `log`; each target has its own unit."""
         return time.time()
 
-    def whereabouts(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
+    def local_process_location(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
         """Return how to find the instance's processes on this machine; empty if they run on another.
 
         The result is `{"netns": path}` for their network namespace, or `{"directory": path}` for their working folder.
@@ -152,7 +152,7 @@ class Target:
 
     def shares_cores(self) -> bool:
         """Return whether any of its servers may run on the machine of this process."""
-        return any(map(self.whereabouts, self.instances()))
+        return any(map(self.local_process_location, self.instances()))
 
     @contextmanager
     def hold(self) -> Iterator[None]:
@@ -163,8 +163,8 @@ class Target:
         import filelock  # slow to import, and reports do not need it
 
         try:
-            # `handed_on` lets our own child processes use the platform, although it is locked.
-            with filelock.FileLock(self.state / "lock", timeout=0), handed_on(self.state):
+            # `shared_with_children` lets our own child processes use the platform, although it is locked.
+            with filelock.FileLock(self.state / "lock", timeout=0), shared_with_children(self.state):
                 yield
         except filelock.Timeout:
             raise PlatformError(f"another run holds platform {self.name!r}; wait for it to end") from None

@@ -9,24 +9,28 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
-TRUSTED_CA = "CHAOSBLINK_TRUSTED_CA"
+TRUSTED_CA_VARIABLE = "CHAOSBLINK_TRUSTED_CA"
 """Environment variable: the CA's file if all servers use TLS, else empty. The process that opens a platform sets it,
 also for its children, so that connections need no extra argument."""
-BY_ADDRESS = "CHAOSBLINK_BY_ADDRESS"
+BY_ADDRESS_VARIABLE = "CHAOSBLINK_BY_ADDRESS"
 """Environment variable: set if clients connect to addresses that no certificate contains, such as those of pods."""
-CLIENT_CERTIFICATE = "CHAOSBLINK_CLIENT_CERTIFICATE"
+CLIENT_CERT_VARIABLE = "CHAOSBLINK_CLIENT_CERTIFICATE"
 """Environment variable: a file with a certificate and its key, for a server that demands one from its clients."""
-UNVERIFIED = "CHAOSBLINK_UNVERIFIED"
+UNVERIFIED_VARIABLE = "CHAOSBLINK_UNVERIFIED"
 """Environment variable: set if the user's applications encrypt without checking the server's certificate."""
-BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
+SYSTEM_CA_BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
 """Where distributions keep their CAs. A Python that was built elsewhere may not know the place."""
 
 
 def system_certificates() -> str:
     """Return the CAs that this machine trusts, or those in the caller's SSL_CERT_FILE; PlatformError if it has none."""
-    files = (CALLERS.get("SSL_CERT_FILE"), *BUNDLES, ssl.get_default_verify_paths().openssl_cafile)
+    files = (
+        CALLERS_ENVIRONMENT.get("SSL_CERT_FILE"),
+        *SYSTEM_CA_BUNDLES,
+        ssl.get_default_verify_paths().openssl_cafile,
+    )
     for file in filter(None, files):
         with suppress(OSError):
             return Path(file).read_text(encoding="ascii", errors="ignore")
@@ -35,7 +39,7 @@ def system_certificates() -> str:
     )
 
 
-def lenient(context: ssl.SSLContext) -> ssl.SSLContext:
+def without_strict_x509(context: ssl.SSLContext) -> ssl.SSLContext:
     """Make a context verify certificates as curl, libpq and Go do, on every Python, and return it.
 
     Since 3.13, Python's default also rejects a CA without a key usage, which `openssl req -x509` leaves out.
@@ -55,7 +59,7 @@ def matching_name(certificate: Any, names: Iterable[str]) -> str:
     return ""
 
 
-class Trust(ssl.SSLContext):
+class ReloadingContext(ssl.SSLContext):
     """Trusts the CAs that a file contains at each handshake. A removed CA stays trusted until the process ends.
 
     A server must present a certificate for `host`, whatever its address; the default is the name in the request.
@@ -90,12 +94,12 @@ CHEAP_CURVE = "prime256v1"
 several times as much, and the load would then depend on the machine."""
 
 
-def trust(ca_file: str | Path, host: str = "", curve: str = "") -> Trust:
+def context_trusting(ca_file: str | Path, host: str = "", curve: str = "") -> ReloadingContext:
     """Return a context that trusts the CAs in a file; OSError or SSLError when it cannot be used.
 
     `curve` is the only one offered for the key exchange; by default, the machine's settings decide.
     """
-    context = Trust(ssl.PROTOCOL_TLS_CLIENT)
+    context = ReloadingContext(ssl.PROTOCOL_TLS_CLIENT)
     if curve:
         context.set_ecdh_curve(curve)
     context.host, context.file = host, Path(ca_file)

@@ -1,7 +1,7 @@
 """The timeouts and intervals for which a product waits during a failover, read from its live settings.
 
-Each experiment records them. The report splits a measured outage into stages, looks for a `Wait` that accounts for each
-stage, and so names the setting that explains the outage.
+Each experiment records them. The report splits a measured outage into stages, looks for a `FailoverWait` that accounts
+for each stage, and so names the setting that explains the outage.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from typing import Literal
 from chaosblink.recording.traits import Traits
 
 # The stages of a failover, in their order.
-LEADER = "leader"
+LEADER_STAGE = "leader"
 """From the fault until another server leads."""
-WRITES = "writes"
+WRITES_STAGE = "writes"
 """Until the new leader acknowledges a write."""
-PROXY = "proxy"
+PROXY_STAGE = "proxy"
 """Until new connections reach it through the proxy."""
-WORK_MS = 2000.0
+STAGE_OVERHEAD_MS = 2000.0
 """How much longer than its wait a stage may take, for votes, a promotion or logins."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
+class FailoverWait:
     """The range of time for which a product waits in one stage of a failover.
 
     `says` is a sentence with the live values and without a full stop, and `settings` are their names. A wait that
@@ -36,13 +36,13 @@ class Wait:
     most_ms: float
     says: str
     settings: tuple[str, ...] = ()
-    work_ms: float = WORK_MS
+    work_ms: float = STAGE_OVERHEAD_MS
     from_fault: bool = False
     """Whether it begins with the fault instead of with its stage."""
     only_if_sudden: bool = False
     """Whether a leader that shuts down in order spares its peers this wait."""
     proxy: str = ""
-    """For the stage `PROXY`, the name of what has to follow the new leader."""
+    """For the stage `PROXY_STAGE`, the name of what has to follow the new leader."""
     faults: str = ""
     """A regular expression for the names of the faults after which it occurs; empty for any. See also `after`."""
     limit: str = ""
@@ -69,7 +69,7 @@ class Wait:
 
         It does if the stage ended within the wait's range, and the wait covers at least half of the stage.
         """
-        wait_began_ms = 0 if self.from_fault or self.stage == LEADER else start_ms
+        wait_began_ms = 0 if self.from_fault or self.stage == LEADER_STAGE else start_ms
         slack_ms = max(self.work_ms, self.most_ms / 4)  # a long wait gets more
         ended_in_range = self.least_ms <= end_ms - wait_began_ms <= self.most_ms + slack_ms
         covered_ms = wait_began_ms + self.most_ms - start_ms

@@ -25,7 +25,7 @@ from chaosblink.recording.rule_results import (
 
 def in_service_rule(kind: type[Server]) -> Rule:
     """Return the rule for one kind of server."""
-    store = components.KNOWN[components.store_for(kind.name)]
+    store = components.SERVER_CLASSES[components.store_served_by(kind.name)]
     return Rule(
         name=f"{kind.name}-in-service",
         question=TAKEOVER,

@@ -18,7 +18,7 @@ from types import ModuleType
 from typing import Any, NamedTuple
 
 from chaosblink import components
-from chaosblink.components.questions import PATIENCE_S, Answer
+from chaosblink.components.questions import REPLY_TIMEOUT_S, Answer
 from chaosblink.components.rules import (
     Rule,
     Servers,
@@ -39,7 +39,7 @@ from chaosblink.recording.rule_results import (
 )
 from chaosblink.system import plugins
 
-WITHIN_S = 2 * PATIENCE_S + 1
+WITHIN_S = 2 * REPLY_TIMEOUT_S + 1
 """Seconds for all answers: one timeout for the servers' roles, and one for the rules' own questions."""
 _JUDGING_S = 0.5
 """Further seconds in which a rule may judge the answers that it has."""
@@ -59,13 +59,15 @@ def rules_of(kind: type[Server]) -> list[Rule]:
     later one counts.
     """
     collected = []
-    if kind.name in components.describable() and (kind.entry.has_data or kind.store_behind):  # a store, or its helper
+    if kind.name in components.platform_file_kinds() and (
+        kind.entry.has_data or kind.store_behind
+    ):  # a store, or its helper
         collected.append(in_service_rule(kind))
     own = {kind.name: importlib.import_module(kind.rules_module)} if kind.rules_module else {}
-    for name, source in (*own.items(), *plugins.every("rules").items()):
+    for name, source in (*own.items(), *plugins.load_all("rules").items()):
         members = vars(source).values() if isinstance(source, ModuleType) else [source]
         rules = [each for each in members if isinstance(each, Rule)]
-        if not rules or any(rule.component not in components.KNOWN for rule in rules):
+        if not rules or any(rule.component not in components.SERVER_CLASSES for rule in rules):
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
         collected += [rule for rule in rules if rule.component == kind.name]
     can_list_its_members = own and discovery_of(kind.name)
@@ -81,7 +83,7 @@ def apply_rules(
 
     Whatever was `present` in the results from `before` a fault must still be there.
     """
-    deployed = [components.of(target, name) for name in target.components() if kinds is None or name in kinds]
+    deployed = [components.for_target(target, name) for name in target.components() if kinds is None or name in kinds]
     rules = [(rule, component) for component in deployed for rule in rules_of(type(component))]
     off: Mapping[str, str] = {name: why for component in deployed for name, why in component.rules_off.items()}
     off = {**off, **target.settings.get(RULES_OFF, {})}
@@ -107,7 +109,7 @@ def apply_rules(
             results.append(calls.result(future, _JUDGING_S))
         except Exception as error:  # a plug-in's component may raise anything
             results.append(plain_result(rule, UNKNOWN, one_line(error)))
-    predicted = {components.store_for(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
+    predicted = {components.store_served_by(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
     return [_with_store(result, predicted) for result in results if result]
 
 
@@ -117,12 +119,12 @@ def _with_store(result: RuleResult, predicted: set[str]) -> RuleResult:
     `predicted` are the stores with a rule that names the next leader. For any other, the result of the rule
     `in-service` says that this was not examined.
     """
-    store = components.store_for(result.component)
+    store = components.store_served_by(result.component)
     if store in predicted:
         return replace(result, store=store)
     if result.rule == f"{result.component}-in-service":
         result = replace(result, unexamined=(f"which server of {store} takes over",))
-    return replace(result, store=store) if components.KNOWN[store].leading else result
+    return replace(result, store=store) if components.SERVER_CLASSES[store].leading else result
 
 
 def _roles_by_set(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
@@ -153,4 +155,4 @@ def _answer(component: Server, server: Instance, calls: SharedCalls) -> Answer:
     """Return a server's role. A stopped container has no address, which a client would take for this machine."""
     if not server.address:
         return Answer("", trouble="is silent (not running)")
-    return calls.fairly(component.answer_or_own_role, server, is_answer=lambda answer: answer.role)
+    return calls.retry_if_stalled(component.answer_or_own_role, server, is_answer=lambda answer: answer.role)

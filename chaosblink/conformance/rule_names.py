@@ -9,15 +9,17 @@ from chaosblink import components
 from chaosblink.conformance.live import rules_of
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.system import schemas
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 
 
 def unknown_rules(rules_off: Mapping[str, str]) -> Iterator[str]:
     """Yield a line for each key that names neither a rule for running servers nor one for charts."""
-    in_a_runs_pod = DESCRIPTION in os.environ
+    in_a_runs_pod = PLATFORM_FILE_VARIABLE in os.environ
     if in_a_runs_pod:  # it may lack the user's plug-ins, and with them their rules
         return
-    known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
+    known = [
+        rule.name for kind in components.platform_file_kinds() for rule in rules_of(components.SERVER_CLASSES[kind])
+    ]
     for key in rules_off:
         name = str(key).partition("/")[0]  # a setting's name may follow
         if name not in known and name not in _chart_rule_names():

@@ -41,7 +41,7 @@ from chaosblink.recording.rule_results import (
     Successor,
 )
 
-NO_ANSWER = "no server answers"
+NO_SERVER_ANSWERS = "no server answers"
 Yielded = str | Finding | Present | Successor | Unexamined | NotUnderstood
 
 
@@ -92,7 +92,7 @@ def _run(rule: Rule, sets: list[Servers]) -> tuple[list[Yielded], bool]:
     for servers in sets:
         try:
             if rule.check is not check_in_service and not any(answer.role for answer in servers.answers.values()):
-                raise ConnectionError(NO_ANSWER)
+                raise ConnectionError(NO_SERVER_ANSWERS)
             if rule.name != f"{rule.component}-members":  # that rule must run, since it can name the unlisted leader
                 _need_listed_leader(servers)
             yielded.extend(rule.check(servers))  # it keeps what was yielded before an error

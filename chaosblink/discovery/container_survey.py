@@ -145,7 +145,7 @@ class RunningContainer:
 
     def ask(self, port: int, kind: str, owner: RunningContainer) -> Told | None:
         """Ask one of its ports with the passwords of `owner`, which is this container or a server behind it."""
-        signs = components.KNOWN[kind].signs()
+        signs = components.SERVER_CLASSES[kind].signs()
         address = self.reached_at(port)
         if not address:
             return None
@@ -204,7 +204,7 @@ class RunningContainer:
 
     def _may_be_silent_server(self, kind: str) -> bool:
         """Return whether it may be such a server although it has not answered. A client may have the same image."""
-        signs = components.KNOWN[kind].signs()
+        signs = components.SERVER_CLASSES[kind].signs()
         if not self.commands:  # its processes cannot be listed
             return kind == self.kind
         if signs.commands:
@@ -213,8 +213,8 @@ class RunningContainer:
 
     def _ports_for(self, kind: str) -> list[int]:
         """Return the ports to ask for a kind of server, the likeliest first."""
-        default_port = components.KNOWN[kind].port
-        usual = (default_port, *components.KNOWN[kind].signs().ports)
+        default_port = components.SERVER_CLASSES[kind].port
+        usual = (default_port, *components.SERVER_CLASSES[kind].signs().ports)
         in_command = [int(port) for port in _PORT_OPTION.findall(self.command)]
         ports = self.listening or list(dict.fromkeys([*in_command, *self.ports, default_port]))
         return sorted(ports, key=lambda port: (port not in usual, port not in in_command))[:MOST_PORTS]
@@ -222,7 +222,7 @@ class RunningContainer:
     def _silent_server(self, kind: str) -> ContainerServer:
         """Return a server that has not answered, with a note on what the user can do about that."""
         port = self._ports_for(kind)[0]
-        signs = components.KNOWN[kind].signs()
+        signs = components.SERVER_CLASSES[kind].signs()
         product_can_ask = type(signs).ask is not Signs.ask
         note = ""
         if self._shell and not self.reached_at(port):

@@ -40,7 +40,7 @@ ByKind = dict[str, list[ContainerServer]]
 """The servers that go into the file, by kind."""
 
 
-def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> str:
+def propose_platform_file(project: str, names: tuple[str, ...], where: dict[str, str]) -> str:
     """Return a platform file for a Compose project and these containers; `where` may have `engine` and `ssh`."""
     place = engine.find_engine(where)
     engine_keys = {"engine": place["engine"], **where}
@@ -68,7 +68,7 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
         if server.report.cluster or server.report.unsupported or server.report.lacks
     }
     applications = [container.inspected for container in others if container not in left_out_databases]
-    lines += server_proposals.of_containers(applications, by_kind, engine_keys)
+    lines += server_proposals.lines_for_containers(applications, by_kind, engine_keys)
     return "\n".join(lines)
 
 
@@ -76,12 +76,12 @@ def _why_no_server(containers: list[RunningContainer], left_out: list[ContainerS
     """Return the error message for containers among which we can describe no server."""
     if left_out and left_out[0].report.unsupported:
         return f"{left_out[0].container.name}: {left_out[0].report.unsupported}"
-    kinds = ", ".join(components.describable())
+    kinds = ", ".join(components.platform_file_kinds())
     names = ", ".join(container.name for container in containers)
     return f"none of {names} is one of {kinds}; write the file as in docs/guides/your-servers.md"
 
 
-def running(where: dict[str, str]) -> dict[str, list[RunningContainer]]:
+def running_by_project(where: dict[str, str]) -> dict[str, list[RunningContainer]]:
     """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
     place = engine.find_engine(where)
     by_project = defaultdict(list)
@@ -115,7 +115,7 @@ def _clusters(servers: list[ContainerServer]) -> tuple[ByKind, list[ContainerSer
     left_out = []
     kinds = {server.report.kind for server in servers}
     # Databases come first, because the report of a pooler or a monitor is completed from its database's.
-    databases_first = sorted(kinds, key=lambda kind: (components.store_for(kind) != kind, kind))
+    databases_first = sorted(kinds, key=lambda kind: (components.store_served_by(kind) != kind, kind))
     for kind in databases_first:
         of_kind = _with_complete_reports(kind, servers, by_kind)
         cluster_sizes = Counter(server.report.cluster for server in of_kind if server.report.cluster)
@@ -133,7 +133,7 @@ def _clusters(servers: list[ContainerServer]) -> tuple[ByKind, list[ContainerSer
 
 def _with_complete_reports(kind: str, servers: list[ContainerServer], in_file: ByKind) -> list[ContainerServer]:
     """Return the servers of one kind, with what their peers and the servers already `in_file` add to their reports."""
-    signs = components.KNOWN[kind].signs()
+    signs = components.SERVER_CLASSES[kind].signs()
     reports_in_file = {other_kind: [server.report for server in in_file[other_kind]] for other_kind in in_file}
     peers = [server for server in servers if server.report.kind == kind]
     completed = []
@@ -165,8 +165,8 @@ def _with_a_peers_account(server: ContainerServer, peers: list[ContainerServer])
 def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], engine_keys: dict[str, str]) -> Iterator[str]:
     """Yield the lines of one kind's entry. `others` are the containers without a server, such as a proxy."""
     members = by_kind[kind]
-    server_class = components.KNOWN[kind]
-    schema = components.entry_of(kind)
+    server_class = components.SERVER_CLASSES[kind]
+    schema = components.entry_class(kind)
     yield f"containers: [{', '.join(_text(server.container.name) for server in members)}]"
     for key, value in engine_keys.items():
         yield _line(key, _text(value))
@@ -202,8 +202,8 @@ def _port_line(members: list[ContainerServer], default_port: int) -> Iterator[st
 def _settings_and_account(server: ContainerServer, installer: Installer, service: str) -> Iterator[str]:
     """Yield the product's own keys and the account. Of a variable that may be secret, only the name is printed."""
     kind = server.report.kind
-    signs = components.KNOWN[kind].signs()
-    setting_names = components.entry_of(kind).settings
+    signs = components.SERVER_CLASSES[kind].signs()
+    setting_names = components.entry_class(kind).settings
     environment = engine.environment_of(server.container.inspected)
     variable_by_key = {}  # as in {"password": "DB_PASSWORD"}
     for key, candidates in signs.variables_of(installer, kind).items():
@@ -223,7 +223,7 @@ def _settings_and_account(server: ContainerServer, installer: Installer, service
 def _account(server: ContainerServer, variable_by_key: dict[str, str]) -> tuple[dict[str, str], str]:
     """Return the source of each secret, as in `{"password": "env:X"}`, and a comment on what the user must supply."""
     report = server.report
-    schema = components.entry_of(report.kind)
+    schema = components.entry_class(report.kind)
     secret_keys = [key for key in (*schema.account, *schema.optional_account) if key not in schema.settings]
     if report.answered:
         sources = dict(report.account)
@@ -268,7 +268,7 @@ def _back_within(deciding: list[ContainerServer], installer: Installer) -> Itera
     slowest = max((server.report for server in deciding), key=lambda report: report.waits_s)
     if slowest.waits_s:
         waits_s = slowest.waits_s
-        why = f"{slowest.waiter or components.KNOWN[slowest.kind].title} waits {waits_s} s before a failover"
+        why = f"{slowest.waiter or components.SERVER_CLASSES[slowest.kind].title} waits {waits_s} s before a failover"
     else:
         waits_s = installer.failover_wait_s
         why = f"a guess: {installer.name} waits {waits_s} s by default"
@@ -285,7 +285,7 @@ def _service(members: list[ContainerServer], others: list[RunningContainer]) -> 
     Best is a proxy's port that is shown to lead to the leader, next one that may, and last every server's own address.
     """
     kind = members[0].report.kind
-    usual_ports = (members[0].port, *components.KNOWN[kind].signs().pooler_ports)
+    usual_ports = (members[0].port, *components.SERVER_CLASSES[kind].signs().pooler_ports)
     with_account = next((server for server in members if server.report.account), members[0])
     cluster = with_account.report.cluster  # empty if we could not log in, and then no proxy can be tested
     guess = None

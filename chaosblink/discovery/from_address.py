@@ -18,12 +18,12 @@ import yaml
 
 from chaosblink import components
 from chaosblink.components.entry import Entry, Url
-from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of, is_a_member
+from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of, is_a_members_own_address
 from chaosblink.instances import PlatformError, authority, split_hosts
 from chaosblink.platforms.file import platform_file, urls
 from chaosblink.report.readiness import printable
 from chaosblink.system import plugins
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 _FOR_FAULTS = """\
 # `chaosblink conformance` can read these servers as they are. For faults, a machine's name must work with ssh,
@@ -32,7 +32,7 @@ _FOR_FAULTS = """\
 """The comment above a printed file."""
 
 
-def shown(address: str) -> str:
+def printable_address(address: str) -> str:
     """Return an address as messages may show it: without its account and its options."""
     if urls._URL_SOURCE.fullmatch(address) and "://" not in address:
         return address
@@ -43,7 +43,7 @@ def shown(address: str) -> str:
     return "--from"
 
 
-def clusters(address: str) -> list[Cluster]:
+def find_clusters(address: str) -> list[Cluster]:
     """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
     url, products = _parse(address)
     is_literal_url = not urls._URL_SOURCE.fullmatch(address)
@@ -112,30 +112,32 @@ def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
     for entry in cluster.content.values():
         for name, host_and_port in _servers_in(entry).items():
             members.append(Member(name, *split_hosts(host_and_port)[0]))
-    if len(hosts) == 1 and is_a_member(*hosts[0], members):
+    if len(hosts) == 1 and is_a_members_own_address(*hosts[0], members):
         return authority(*hosts[0])
     return ""
 
 
-def parts_of(cluster: Cluster) -> platform_file.Parts:
+def validated_entries(cluster: Cluster) -> platform_file.Parts:
     """Return a cluster's entries, checked like a file's, because servers may announce anything."""
     if cluster.error:
         raise PlatformError(cluster.error)
     return platform_file.check_content(cluster.content, {}, "the members that were found", only_read=True)
 
 
-def described(address: str) -> str:
+def propose_platform_file(address: str) -> str:
     """Return the platform file of the only cluster behind an address."""
-    cluster, *others = clusters(address)
+    cluster, *others = find_clusters(address)
     if others:
         names = printable(", ".join(each.name for each in (cluster, *others)))
         raise PlatformError(f"a file describes one cluster, so name one host, or add /NAME: there are {names}")
-    parts = parts_of(cluster)
-    notes = [f"Export {name} first." for name, value in cluster.variables.items() if CALLERS.get(name) != value]
+    parts = validated_entries(cluster)
+    notes = [
+        f"Export {name} first." for name, value in cluster.variables.items() if CALLERS_ENVIRONMENT.get(name) != value
+    ]
     notes += [
         f"Add {kind}'s `service`: the HOST:PORT that applications use."
         for kind, part in parts.items()
-        if components.entry_of(kind).has_service and not part.service
+        if components.entry_class(kind).has_service and not part.service
     ]
     entries = yaml.safe_dump(cluster.content, sort_keys=False)
     return _FOR_FAULTS + "".join(f"# {note}\n" for note in notes) + entries.rstrip()

@@ -6,30 +6,30 @@ import re
 
 from chaosblink.platforms.kubernetes.api import Json
 
-CHANGING = re.compile("hash$|version$|chart$|active$|sealed$|initialized$|standby$|pod-name$|pod-index$")
+CHANGING_LABEL_KEY = re.compile("hash$|version$|chart$|active$|sealed$|initialized$|standby$|pod-name$|pod-index$")
 """Labels that change with an upgrade or a failover."""
-FOLLOWERS = ("replica", "slave", "standby")
-ROLES = ("master", "primary", "leader", *FOLLOWERS)
+FOLLOWER_LABEL_VALUES = ("replica", "slave", "standby")
+ROLE_LABEL_VALUES = ("master", "primary", "leader", *FOLLOWER_LABEL_VALUES)
 """Values of labels that change with a failover."""
-WRITES = re.compile(r"-rw$|primary|master|active|leader")
+WRITE_SERVICE_NAME = re.compile(r"-rw$|primary|master|active|leader")
 """Services with such names lead to the server that accepts writes."""
-READS = re.compile(r"-(ro|r|repl|replicas?|read|readonly|standbys?|slaves?)$")
+READ_SERVICE_NAME = re.compile(r"-(ro|r|repl|replicas?|read|readonly|standbys?|slaves?)$")
 """Services with such names lead to servers that refuse writes."""
 LOGIN_PORTS = (3000,)
 """The ports of a login page that runs in pods of its own."""
 
 
-def labels(resource: Json) -> dict[str, str]:
+def labels_of(resource: Json) -> dict[str, str]:
     """Return the labels of a pod or any other object."""
     return dict(resource["metadata"].get("labels") or {})
 
 
-def selects(service: Json, pod: Json) -> bool:
+def service_selects(service: Json, pod: Json) -> bool:
     """Return whether a Service has a selector that matches a pod."""
     selector = service["spec"].get("selector")
-    return bool(selector) and selector.items() <= labels(pod).items()
+    return bool(selector) and selector.items() <= labels_of(pod).items()
 
 
-def is_stable(key: str, value: str) -> bool:
+def is_stable_label(key: str, value: str) -> bool:
     """Return whether a label survives upgrades and failovers."""
-    return not CHANGING.search(key) and value not in ROLES
+    return not CHANGING_LABEL_KEY.search(key) and value not in ROLE_LABEL_VALUES

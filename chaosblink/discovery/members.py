@@ -5,7 +5,8 @@ platform file, the YAML that lists their servers, names every member. Each produ
 `ProductDiscovery`, and registers that under the entry point `chaosblink.discovery`.
 
 Servers name each other by the addresses that they use themselves. If one announces `127.0.0.1`, and we have reached it
-through a tunnel, that address is another machine's, and must not get the password. `located` sorts this out.
+through a tunnel, that address is another machine's, and must not get the password. `with_reachable_hosts` sorts this
+out.
 """
 
 from __future__ import annotations
@@ -20,13 +21,13 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from chaosblink import components
-from chaosblink.components import names, own_machine
+from chaosblink.components import dns_cache, own_machine
 from chaosblink.components.entry import Url
-from chaosblink.components.server import PATIENCE_S, Server
+from chaosblink.components.server import REPLY_TIMEOUT_S, Server
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, authority, one_line
 from chaosblink.system import plugins
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 if TYPE_CHECKING:
     import httpx
@@ -87,11 +88,11 @@ class ProductDiscovery(Protocol):
 
 def discovery_of(kind: str) -> ProductDiscovery | None:
     """Import and return the discovery for a kind of server; None if its store has registered none."""
-    store = components.store_for(kind)
+    store = components.store_served_by(kind)
     return plugins.load("discovery", store) if store in plugins.installed("discovery") else None
 
 
-class Mismatch(NamedTuple):
+class MemberMismatch(NamedTuple):
     """Where a cluster's own list of members differs from the platform file. Behind NAT, a server may be in both."""
 
     unlisted: list[Member]
@@ -100,16 +101,16 @@ class Mismatch(NamedTuple):
     """The servers of the file that match no member."""
 
 
-def compare_members(servers: Server, answering: list[Instance]) -> Mismatch:
+def compare_members(servers: Server, answering: list[Instance]) -> MemberMismatch:
     """Ask the `answering` servers for their members, and compare with the file. Without a list, report no mismatch."""
     with suppress(Exception):  # client libraries raise their own types; other checks report such failures
         discovery = discovery_of(servers.name)
         if discovery and (members := discovery.members(servers, answering)):
             return _pair_off(members, servers.instances(), answering)
-    return Mismatch(unlisted=[], unmatched=[])
+    return MemberMismatch(unlisted=[], unmatched=[])
 
 
-def _pair_off(members: list[Member], listed: list[Instance], answering: list[Instance]) -> Mismatch:
+def _pair_off(members: list[Member], listed: list[Instance], answering: list[Instance]) -> MemberMismatch:
     """Pair each member with one listed server, and return the rest. Prefer equal names, then answering servers."""
     unlisted = []
     unmatched = list(listed)
@@ -121,7 +122,7 @@ def _pair_off(members: list[Member], listed: list[Instance], answering: list[Ins
             unmatched.remove(best)
         else:
             unlisted.append(member)
-    return Mismatch(unlisted, unmatched)
+    return MemberMismatch(unlisted, unmatched)
 
 
 def cluster_id(servers: Server, instance: Instance) -> str:
@@ -132,7 +133,7 @@ def cluster_id(servers: Server, instance: Instance) -> str:
     return ""
 
 
-def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
+def ask_hosts_in_turn(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
     """Ask a URL's hosts in turn, and return the first answer; otherwise ConnectionError with each reason.
 
     A PlatformError, as for a refused password, ends the search. A reply that cannot be parsed means that another
@@ -151,7 +152,7 @@ def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
     raise ConnectionError(f"no {title} answers ({'; '.join(dict.fromkeys(reasons))})")
 
 
-def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
+def reachable_host(announced: str, asked: str, is_here: bool = False) -> str:
     """Translate a host that the server at `asked` has announced into one that this machine can use.
 
     Only a loopback address needs that, and it means the server's own machine. The result is empty if we cannot reach
@@ -165,17 +166,17 @@ def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
     return "" if is_tunnel else asked
 
 
-def runs_here(program: str, asked: Member) -> bool:
+def program_answers_locally(program: str, asked: Member) -> bool:
     """Return whether the product's own `program` answers at an address of this machine, and no tunnel or proxy."""
     addresses = _addresses(asked.host)
     is_local = _is_loopback(asked.host) or _is_this_machine(asked.host)
-    return is_local and own_machine.serves(program, addresses, asked.port)
+    return is_local and own_machine.program_listens_at(program, addresses, asked.port)
 
 
-def located(announced: Iterable[Member], asked: Member, is_here: bool) -> list[Member]:
+def with_reachable_hosts(announced: Iterable[Member], asked: Member, is_here: bool) -> list[Member]:
     """Return the members that a server has named, at their addresses from here; PlatformError if one has none."""
     translated = {
-        member: member._replace(host=seen_from_here(member.host, asked.host, is_here)) for member in announced
+        member: member._replace(host=reachable_host(member.host, asked.host, is_here)) for member in announced
     }
     if unreachable := [member for member, here in translated.items() if not here.host]:
         why = f"{asked} is a tunnel or a proxy, so {unreachable[0]} may be on another machine, and got no password"
@@ -199,10 +200,10 @@ def _is_this_machine(host: str) -> bool:
 
 
 def _addresses(host: str) -> set[str]:
-    return set(names.looked_up(host))
+    return set(dns_cache.addresses_without_refresh(host))
 
 
-def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
+def is_a_members_own_address(host: str, port: int, members: Iterable[Member]) -> bool:
     """Return whether an address is a member's own, rather than a proxy's.
 
     A DNS name counts only if it is the member's own name, because any other may move to the next leader.
@@ -219,15 +220,15 @@ def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
 def is_own_address(server: Instance, host: str, port: int) -> bool:
     """Return whether an address always leads to this one server."""
     its_names = (server.name, *server.known_as.split(","))
-    return is_a_member(host, port, [Member(name, server.address, server.port) for name in its_names])
+    return is_a_members_own_address(host, port, [Member(name, server.address, server.port) for name in its_names])
 
 
-def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
+def clients_are_pinned_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
     """Return whether all of the clients' addresses are this server's own, so that none would follow a failover."""
     return bool(entrances) and all(is_own_address(server, *each) for each in entrances)
 
 
-def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
+def server_list_for_file(members: Iterable[Member]) -> dict[str, dict[str, str]]:
     """Return the key of a platform file that lists these members, as in `{"machines": {"db-1": "10.0.0.1:5432"}}`.
 
     The key is `processes` if all are on this machine. Each member gets a valid and unique name.
@@ -249,7 +250,7 @@ def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
 
 def first_set_variable(*usual: str) -> str:
     """Return the first of these names that is set in the user's environment; empty if there is none."""
-    return next((name for name in usual if CALLERS.get(name)), "")
+    return next((name for name in usual if CALLERS_ENVIRONMENT.get(name)), "")
 
 
 def web_client(scheme: str, ca_file: str = "", certificate: str = "", key: str = "") -> httpx.Client:
@@ -264,4 +265,4 @@ def web_client(scheme: str, ca_file: str = "", certificate: str = "", key: str =
                 context.load_cert_chain(certificate, key or None, password="")
     except OSError as error:
         raise ConnectionError(f"{' or '.join(filter(None, (ca_file, certificate)))} is unusable: {error}") from None
-    return httpx.Client(verify=context, timeout=PATIENCE_S, trust_env=False)
+    return httpx.Client(verify=context, timeout=REPLY_TIMEOUT_S, trust_env=False)

@@ -13,10 +13,10 @@ from pathlib import PurePosixPath
 from typing import Any, NamedTuple
 
 from chaosblink import components
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.components.installers import Variables
 from chaosblink.components.signs import ContainerFacts
-from chaosblink.discovery.labels import labels
+from chaosblink.discovery.labels import labels_of
 from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.platforms.kubernetes.api import Json
@@ -27,19 +27,19 @@ Notes = dict[str, str]
 """A comment for each of those keys."""
 
 
-class Key(NamedTuple):
+class SecretKey(NamedTuple):
     """A key of a Secret."""
 
     secret: str
     key: str
 
 
-def proposal(group: PodGroup, container: Json, service: str) -> tuple[Entry, Notes]:
+def propose_account(group: PodGroup, container: Json, service: str) -> tuple[Entry, Notes]:
     """Return the keys of an entry that say how to log in to the server in a container, and comments on them.
 
     `service` is the `name:port` of the Service that clients use, or empty.
     """
-    schema = components.entry_of(group.kind)
+    schema = components.entry_class(group.kind)
     account = (*schema.account, *schema.optional_account)
     injected, in_secrets, plain = _find_values(group, container, account)
     secret, secret_note = ("", "") if "password" in injected else _choose_secret(group, container, in_secrets)
@@ -70,7 +70,7 @@ def proposal(group: PodGroup, container: Json, service: str) -> tuple[Entry, Not
     for key, guess in group.signs.settings(facts).items():
         entry[key] = guess.value
         notes[key] = guess.comment
-    if CA not in facts.account_keys and group.signs.uses_tls(facts):
+    if CA_CERT_KEY not in facts.account_keys and group.signs.uses_tls(facts):
         notes["secret"] += "; add ca.crt, because the servers use TLS"
     return entry, notes
 
@@ -80,7 +80,7 @@ class _Values(NamedTuple):
 
     injected: dict[str, str]
     """The paths of files that a secret manager's agent puts into the pod."""
-    in_secrets: dict[str, Key]
+    in_secrets: dict[str, SecretKey]
     plain: dict[str, str]
 
 
@@ -95,23 +95,25 @@ def _find_values(group: PodGroup, container: Json, account: tuple[str, ...]) -> 
         if name in values.injected:
             continue
         source = _source_of(group, container, variable_names)
-        if isinstance(source, Key):
+        if isinstance(source, SecretKey):
             values.in_secrets[name] = source
         elif source:
             values.plain[name] = source
     return values
 
 
-def _choose_secret(group: PodGroup, container: Json, in_secrets: dict[str, Key]) -> tuple[str, str]:
+def _choose_secret(group: PodGroup, container: Json, in_secrets: dict[str, SecretKey]) -> tuple[str, str]:
     """Return the name of the Secret with the account (empty if none is needed), and a comment for the user.
 
     `in_secrets` has the values that the container's variables take from Secrets. A Secret that is found by its name
     adds its keys to that.
     """
-    schema = components.entry_of(group.kind)
+    schema = components.entry_class(group.kind)
     signs = group.signs
     if "password" in in_secrets and not group.installer.secret_patterns:
-        doubt = f"a guess: remove secret and keys if the {components.KNOWN[group.kind].title}s need no password"
+        doubt = (
+            f"a guess: remove secret and keys if the {components.SERVER_CLASSES[group.kind].title}s need no password"
+        )
         return in_secrets["password"].secret, doubt if signs.usually_has_no_account else ""
 
     installers_patterns = _installers_secret_patterns(group)
@@ -142,13 +144,13 @@ def _choose_secret(group: PodGroup, container: Json, in_secrets: dict[str, Key])
 def _installers_secret_patterns(group: PodGroup) -> list[str]:
     """Return the globs for the names that the installer gives this installation's Secrets, the best first."""
     label_keys = group.installer.installation_labels
-    installation = labels(group.pods[0]).get(label_keys[0], "") if label_keys else ""
+    installation = labels_of(group.pods[0]).get(label_keys[0], "") if label_keys else ""
     return [pattern.format(name=installation) for pattern in group.installer.secret_patterns]
 
 
-def _secrets_with_account(group: PodGroup, pattern: str) -> dict[str, dict[str, Key]]:
+def _secrets_with_account(group: PodGroup, pattern: str) -> dict[str, dict[str, SecretKey]]:
     """Return the Secrets whose names match a glob and that have a whole account, each with its key for each value."""
-    schema = components.entry_of(group.kind)
+    schema = components.entry_class(group.kind)
     required = set(schema.account) - set(schema.settings)  # a setting, such as `username`, can be written in the file
     candidates = {}
     for secret, keys in (group.around.secrets or {}).items():
@@ -159,20 +161,20 @@ def _secrets_with_account(group: PodGroup, pattern: str) -> dict[str, dict[str, 
     return candidates
 
 
-def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, Key]:
+def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, SecretKey]:
     """Return the key of a Secret for each needed value that it has, under its usual name or another."""
     candidates = {name: [key for key in (name, *other_keys.get(name, ())) if key in keys] for name in needed}
-    return {name: Key(secret, fitting[0]) for name, fitting in candidates.items() if fitting}
+    return {name: SecretKey(secret, fitting[0]) for name, fitting in candidates.items() if fitting}
 
 
-def _source_of(group: PodGroup, container: Json, names: tuple[str, ...]) -> Key | str | None:
+def _source_of(group: PodGroup, container: Json, names: tuple[str, ...]) -> SecretKey | str | None:
     """Return the source of the first of these variables that a container has: a Secret's key, or plain text."""
     env = {variable["name"]: variable for variable in container.get("env") or []}
     env_from = [source for source in container.get("envFrom") or [] if "secretRef" in source]
     for name in names:
         variable = env.get(name, {})
         if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
-            return Key(reference["name"], reference["key"])
+            return SecretKey(reference["name"], reference["key"])
         value = variable.get("value")
         if value and "$(" not in value:  # we do not expand references to other variables
             # The value may be the path of a file that is mounted from a Secret.
@@ -181,7 +183,7 @@ def _source_of(group: PodGroup, container: Json, names: tuple[str, ...]) -> Key 
             secret = source["secretRef"]["name"]
             key = name.removeprefix(source.get("prefix", ""))
             if key in (group.around.secrets or {}).get(secret, []):
-                return Key(secret, key)
+                return SecretKey(secret, key)
     return None
 
 
@@ -202,7 +204,7 @@ def _injected_file(pod: Json, container: Json, names: tuple[str, ...]) -> str:
     return str(named_like_variable[0]) if named_like_variable and is_main_container else ""
 
 
-def _mounted_key(pod: Json, container: Json, file: PurePosixPath) -> Key | None:
+def _mounted_key(pod: Json, container: Json, file: PurePosixPath) -> SecretKey | None:
     """Return the Secret's key that a container sees as this file."""
     volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or []}
     mounts = [mount for mount in container.get("volumeMounts") or [] if file.is_relative_to(mount["mountPath"])]
@@ -218,7 +220,7 @@ def _mounted_key(pod: Json, container: Json, file: PurePosixPath) -> Key | None:
         else:  # each key is a file of the same name
             keys = [path_in_volume]
         if keys:
-            return Key(secret.get("secretName") or secret["name"], keys[0])  # a projected volume says `name`
+            return SecretKey(secret.get("secretName") or secret["name"], keys[0])  # a projected volume says `name`
     return None
 
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 
 from chaosblink import components
 from chaosblink.components.installers import UNKNOWN_INSTALLER, Installer
-from chaosblink.components.signs import Guess, Signs
-from chaosblink.discovery.labels import is_stable, labels, selects
+from chaosblink.components.signs import ProposedValue, Signs
+from chaosblink.discovery.labels import is_stable_label, labels_of, service_selects
 from chaosblink.platforms.file import label_selectors
 from chaosblink.platforms.kubernetes.api import Json
 
@@ -51,37 +51,39 @@ class PodGroup:
     @property
     def signs(self) -> Signs:
         """What the product knows about recognizing its servers and their accounts."""
-        return components.KNOWN[self.kind].signs()
+        return components.SERVER_CLASSES[self.kind].signs()
 
-    def selector(self) -> Guess:
+    def selector(self) -> ProposedValue:
         """Return a selector for exactly these pods. If it selects other pods too, its comment names them."""
-        common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
-        stable = {key: value for key, value in sorted(common.items()) if is_stable(key, value)}
+        common = dict(set.intersection(*(set(labels_of(pod).items()) for pod in self.pods)))
+        stable = {key: value for key, value in sorted(common.items()) if is_stable_label(key, value)}
         terms = [f"{key}={value}" for key, value in sorted(self._first_choice(common, stable).items())]
         other_pods = [pod for pod in self.around.pods if pod not in self.pods]
         also_selected = []
         # Narrow the selector by one term for each other pod that it still selects.
         for other in other_pods:
-            if terms and label_selectors.selects(",".join(terms), labels(other)):
+            if terms and label_selectors.selects(",".join(terms), labels_of(other)):
                 if term := next(self._terms_that_exclude(other, stable), ""):
                     terms.append(term)
                 else:
                     also_selected.append(other["metadata"]["name"])
         comment = f"a guess: it also selects {', '.join(also_selected)}" if also_selected else ""
-        return Guess(",".join(terms), comment)
+        return ProposedValue(",".join(terms), comment)
 
     def _first_choice(self, common: dict[str, str], stable: dict[str, str]) -> dict[str, str]:
         """Return the installer's labels, or else the shortest selector of a Service, or else all stable labels."""
         keys = (*self.installer.installation_labels, *self.installer.server_labels)
         of_installer = {key: common[key] for key in keys if key in common}
-        services_of_all_pods = [service for service in self.services if all(selects(service, pod) for pod in self.pods)]
+        services_of_all_pods = [
+            service for service in self.services if all(service_selects(service, pod) for pod in self.pods)
+        ]
         selectors = [service["spec"]["selector"] for service in services_of_all_pods]
         stable_selectors = [selector for selector in selectors if selector.items() <= stable.items()]
         return of_installer or min(stable_selectors, key=len, default=stable)
 
     def _terms_that_exclude(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
         """Yield terms that select these pods and not the other."""
-        yield from (f"{key}={value}" for key, value in stable.items() if labels(other).get(key) != value)
-        for key, value in sorted(labels(other).items()):
-            if is_stable(key, value) and all(labels(pod).get(key) != value for pod in self.pods):
+        yield from (f"{key}={value}" for key, value in stable.items() if labels_of(other).get(key) != value)
+        for key, value in sorted(labels_of(other).items()):
+            if is_stable_label(key, value) and all(labels_of(pod).get(key) != value for pod in self.pods):
                 yield f"{key}!={value}"

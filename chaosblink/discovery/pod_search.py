@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 
 from chaosblink.components.installers import UNKNOWN_INSTALLER, Installer
 from chaosblink.components.signs import Signs
-from chaosblink.discovery.labels import labels, selects
+from chaosblink.discovery.labels import labels_of, service_selects
 from chaosblink.discovery.pod_group import NamespaceObjects, PodGroup
-from chaosblink.discovery.pod_services import in_front
+from chaosblink.discovery.pod_services import is_proxy_or_exporter
 from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import label_selectors
@@ -56,8 +56,8 @@ def groups_in(api: Api, namespace: str, pods: list[Json], services: list[Json]) 
         if owner_of(pod).startswith(IGNORED_OWNERS):
             continue
         installer = _installer_of(pod, all_signs)
-        installation = ",".join(labels(pod).get(key, "") for key in installer.installation_labels) or owner_of(pod)
-        pods_services = [service for service in services if selects(service, pod)]
+        installation = ",".join(labels_of(pod).get(key, "") for key in installer.installation_labels) or owner_of(pod)
+        pods_services = [service for service in services if service_selects(service, pod)]
         for server in _servers_in(pod, installer, pods_services, all_signs):
             group_key = _GroupKey(server.kind, server.port, installer.name, installation)
             groups[group_key].append(_GroupMember(pod, installer, server.container))
@@ -82,7 +82,7 @@ def _installer_of(pod: Json, all_signs: dict[str, Signs]) -> Installer:
     """Return the first installer whose labels the pod has."""
     for signs in all_signs.values():
         for installer in signs.installers:
-            if installer.selector and label_selectors.selects(installer.selector, labels(pod)):
+            if installer.selector and label_selectors.selects(installer.selector, labels_of(pod)):
                 return installer
     return UNKNOWN_INSTALLER
 
@@ -109,7 +109,9 @@ def list_if_allowed(api: Api, path: str, **query: Any) -> list[Json] | None:
 
 def _servers_in(pod: Json, installer: Installer, services: list[Json], all_signs: dict[str, Signs]) -> list[_Server]:
     """Return the servers in a pod. `services` are those that select the pod."""
-    containers = [container for container in pod["spec"]["containers"] if not in_front(container)]  # no proxies
+    containers = [
+        container for container in pod["spec"]["containers"] if not is_proxy_or_exporter(container)
+    ]  # no proxies
     service_ports = [port for service in services for port in service["spec"].get("ports") or []]
     target_ports = [port.get("targetPort", port["port"]) for port in service_ports]  # numbers or names
     if installer.kind and containers:
@@ -172,7 +174,7 @@ def owner_of(pod: Json) -> str:
     owner = references[0]
     if owner["kind"] != "ReplicaSet":
         return f"{owner['kind']} {owner['name']}"
-    template_hash = labels(pod).get("pod-template-hash", "")
+    template_hash = labels_of(pod).get("pod-template-hash", "")
     return f"Deployment {owner['name'].removesuffix(f'-{template_hash}')}"
 
 

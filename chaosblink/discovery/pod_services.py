@@ -1,7 +1,7 @@
 """Chooses the Kubernetes Service through which applications write to a group of servers, for `chaosblink describe`.
 
 It follows each Service of the namespace to its pods, leaves out those for reading, and ranks the rest by where they
-lead (`Leads`). A connection pooler of the same installation is best, because applications probably use that.
+lead (`Destination`). A connection pooler of the same installation is best, because applications probably use that.
 
 An installer is the chart or operator that made the pods, and an installation is one release of it. `group.signs` has
 what the product knows about its ports and poolers.
@@ -14,13 +14,21 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
-from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES, labels, selects
+from chaosblink.discovery.labels import (
+    FOLLOWER_LABEL_VALUES,
+    LOGIN_PORTS,
+    READ_SERVICE_NAME,
+    ROLE_LABEL_VALUES,
+    WRITE_SERVICE_NAME,
+    labels_of,
+    service_selects,
+)
 from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.platforms.file.label_selectors import selects as selector_matches
 from chaosblink.platforms.kubernetes.api import Json
 
 
-class Leads(IntEnum):
+class Destination(IntEnum):
     """Where a Service leads; the best choice is first."""
 
     TO_THEIR_POOLER = 1
@@ -39,19 +47,19 @@ class Leads(IntEnum):
 class _Candidate(NamedTuple):
     """A port of a Service through which applications may write."""
 
-    leads: Leads
+    leads: Destination
     service: str
     port: int
 
 
 GUESSES = {
-    Leads.TO_A_POOLER: "a guess: it leads to a pooler in the same namespace",
-    Leads.TO_NO_POD: "a guess: its labels fit, but no endpoint shows where it leads",
-    Leads.TO_ONE: "a guess: it leads to one server, which may not be the leader",
+    Destination.TO_A_POOLER: "a guess: it leads to a pooler in the same namespace",
+    Destination.TO_NO_POD: "a guess: its labels fit, but no endpoint shows where it leads",
+    Destination.TO_ONE: "a guess: it leads to one server, which may not be the leader",
 }
 
 
-def in_front(container: Json) -> bool:
+def is_proxy_or_exporter(container: Json) -> bool:
     """Return whether a container is a pooler, a proxy or an exporter."""
     return bool(PROXY_OR_EXPORTER.search(f"{container['name']} {image_name(container.get('image', ''))}"))
 
@@ -63,28 +71,28 @@ def best_service(group: PodGroup) -> tuple[str, str]:
         return "", ""
     best, *others = candidates
     note = GUESSES.get(best.leads, "")
-    as_plausible = [f"{other.service}:{other.port}" for other in others if other.leads <= Leads.TO_A_POOLER]
-    if best.leads == Leads.TO_ALL and group.signs.if_service_leads_to_all and len(group.pods) > 1:
+    as_plausible = [f"{other.service}:{other.port}" for other in others if other.leads <= Destination.TO_A_POOLER]
+    if best.leads == Destination.TO_ALL and group.signs.if_service_leads_to_all and len(group.pods) > 1:
         note = group.signs.if_service_leads_to_all
     elif as_plausible:
         if not note:
-            note = "a guess through the pooler" if best.leads == Leads.TO_THEIR_POOLER else "a guess"
+            note = "a guess through the pooler" if best.leads == Destination.TO_THEIR_POOLER else "a guess"
         note += f"; your applications may use {' or '.join(as_plausible)}"
     return f"{best.service}:{best.port}", note
 
 
-def pooler_of(group: PodGroup) -> tuple[Json, list[Json]] | None:
+def pooler_service_and_pods(group: PodGroup) -> tuple[Json, list[Json]] | None:
     """Return the best Service and its pods, if it leads to a pooler."""
     candidates = _best_first(group)
-    if not candidates or candidates[0].leads not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
+    if not candidates or candidates[0].leads not in (Destination.TO_THEIR_POOLER, Destination.TO_A_POOLER):
         return None
     service = next(each for each in group.services if each["metadata"]["name"] == candidates[0].service)
     return service, _pods_behind(service, group)
 
 
-def has_direct_way(group: PodGroup) -> bool:
+def has_service_to_leader(group: PodGroup) -> bool:
     """Return whether a Service leads to the leader without a pooler."""
-    return any(candidate.leads == Leads.TO_THE_LEADER for candidate in _candidates(group))
+    return any(candidate.leads == Destination.TO_THE_LEADER for candidate in _candidates(group))
 
 
 def pooler_container(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
@@ -104,13 +112,13 @@ def pooler_container(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[
     return containers[0], target if isinstance(target, int) else service_port
 
 
-def login_page(group: PodGroup) -> tuple[str, str]:
+def login_page_service(group: PodGroup) -> tuple[str, str]:
     """Return the Service of an identity server's separate login pods as `name:port`, and a comment; empty for none."""
     pods = _login_pods(group)
     if not pods:
         return "", ""
     for service in group.services:
-        if not _has_cluster_ip(service) or not selects(service, pods[0]):
+        if not _has_cluster_ip(service) or not service_selects(service, pods[0]):
             continue
         if port := _service_port(service, pods[0], LOGIN_PORTS):
             names = ", ".join(pod["metadata"]["name"] for pod in pods)
@@ -123,11 +131,11 @@ def _login_pods(group: PodGroup) -> list[Json]:
     selector = group.installer.login_page_selector
     if not selector:
         return []
-    installation = {key: labels(group.pods[0]).get(key) for key in group.installer.installation_labels[:1]}
+    installation = {key: labels_of(group.pods[0]).get(key) for key in group.installer.installation_labels[:1]}
     return [
         pod
         for pod in group.around.pods
-        if installation.items() <= labels(pod).items() and selector_matches(selector, labels(pod))
+        if installation.items() <= labels_of(pod).items() and selector_matches(selector, labels_of(pod))
     ]
 
 
@@ -139,7 +147,7 @@ def _best_first(group: PodGroup) -> list[_Candidate]:
     """Rank the candidates by where they lead, and then prefer a name such as `db-rw`."""
     return sorted(
         _candidates(group),
-        key=lambda candidate: (candidate.leads, not WRITES.search(candidate.service), candidate.service),
+        key=lambda candidate: (candidate.leads, not WRITE_SERVICE_NAME.search(candidate.service), candidate.service),
     )
 
 
@@ -161,56 +169,56 @@ def _candidates(group: PodGroup) -> Iterator[_Candidate]:
         elif not pods and _has_installations_labels(service, group):
             port = _service_port(service, group.pods[0], (group.port,))
             if port:
-                yield _Candidate(Leads.TO_NO_POD, name, port)
+                yield _Candidate(Destination.TO_NO_POD, name, port)
 
 
 def _is_for_reads(service: Json) -> bool:
     """Return whether a Service's name, labels or selector show that it leads to followers."""
-    label_values = {**labels(service), **(service["spec"].get("selector") or {})}.values()
-    return bool(READS.search(service["metadata"]["name"]) or set(label_values) & set(FOLLOWERS))
+    label_values = {**labels_of(service), **(service["spec"].get("selector") or {})}.values()
+    return bool(READ_SERVICE_NAME.search(service["metadata"]["name"]) or set(label_values) & set(FOLLOWER_LABEL_VALUES))
 
 
 def _is_pooler(container: Json) -> bool:
-    return in_front(container) and "exporter" not in container["name"]
+    return is_proxy_or_exporter(container) and "exporter" not in container["name"]
 
 
 def _pods_behind(service: Json, group: PodGroup) -> list[Json]:
     """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
     pods = group.around.pods or group.pods
     if service["spec"].get("selector"):
-        return [pod for pod in pods if selects(service, pod)]
+        return [pod for pod in pods if service_selects(service, pod)]
     name = service["metadata"]["name"]
-    slices = [each for each in group.around.slices if labels(each).get("kubernetes.io/service-name") == name]
+    slices = [each for each in group.around.slices if labels_of(each).get("kubernetes.io/service-name") == name]
     addresses = {address for each in slices for one in each.get("endpoints") or [] for address in one["addresses"]}
     return [pod for pod in pods if pod["status"].get("podIP") in addresses]
 
 
-def _rank_among_servers(service: Json, reached: list[Json], group: PodGroup) -> Leads:
+def _rank_among_servers(service: Json, reached: list[Json], group: PodGroup) -> Destination:
     """Return whether a Service that has `reached` these servers follows the leader, or leads to one or all."""
     selector = service["spec"].get("selector") or {}
     follows_a_role = (
         not selector  # an operator writes its endpoints
-        or any(value in ROLES for value in selector.values())
-        or any(WRITES.search(key) for key in selector)
-        or WRITES.search(service["metadata"]["name"])
+        or any(value in ROLE_LABEL_VALUES for value in selector.values())
+        or any(WRITE_SERVICE_NAME.search(key) for key in selector)
+        or WRITE_SERVICE_NAME.search(service["metadata"]["name"])
     )
     if len(reached) == 1 and follows_a_role:
-        return Leads.TO_THE_LEADER
+        return Destination.TO_THE_LEADER
     if len(reached) == 1 and len(group.pods) > 1:
-        return Leads.TO_ONE
-    return Leads.TO_ALL
+        return Destination.TO_ONE
+    return Destination.TO_ALL
 
 
-def _rank_pooler(pod: Json, group: PodGroup) -> Leads | None:
+def _rank_pooler(pod: Json, group: PodGroup) -> Destination | None:
     """Return how sure it is that a pooler writes to these servers; None if it does not."""
-    serves_followers = set(labels(pod).values()) & set(FOLLOWERS)
+    serves_followers = set(labels_of(pod).values()) & set(FOLLOWER_LABEL_VALUES)
     if serves_followers:
         return None
     installation_labels = group.installer.installation_labels
     if installation_labels and _has_installations_labels(pod, group):
-        return Leads.TO_THEIR_POOLER
-    is_of_other_installation = installation_labels and set(installation_labels) <= set(labels(pod))
-    return None if is_of_other_installation else Leads.TO_A_POOLER
+        return Destination.TO_THEIR_POOLER
+    is_of_other_installation = installation_labels and set(installation_labels) <= set(labels_of(pod))
+    return None if is_of_other_installation else Destination.TO_A_POOLER
 
 
 def _has_installations_labels(resource: Json, group: PodGroup) -> bool:
@@ -218,9 +226,9 @@ def _has_installations_labels(resource: Json, group: PodGroup) -> bool:
 
     If the installer names no labels for that, all of the resource's labels but its role must be the servers' too.
     """
-    own = labels(resource) | (resource["spec"].get("selector") or {})
-    servers = labels(group.pods[0])
-    keys = group.installer.installation_labels or [key for key in own if own[key] not in ROLES]
+    own = labels_of(resource) | (resource["spec"].get("selector") or {})
+    servers = labels_of(group.pods[0])
+    keys = group.installer.installation_labels or [key for key in own if own[key] not in ROLE_LABEL_VALUES]
     return bool(keys) and all(own.get(key) == servers.get(key) for key in keys)
 
 

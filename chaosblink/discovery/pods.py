@@ -2,9 +2,9 @@
 
 A platform file is the YAML in which users describe their servers, with one entry for each product ("kind" of server).
 
-1. `servers` finds the groups of pods that each form one cluster of servers (see `pod_search.py`).
+1. `server_groups` finds the groups of pods that each form one cluster of servers (see `pod_search.py`).
 2. `with_reasons_to_omit` picks one group of each kind, because a file has only one entry for a kind.
-3. `described` prints the entries. Guesses and the groups that were left out become comments.
+3. `propose_platform_file` prints the entries. Guesses and the groups that were left out become comments.
 
 An elector is a kind of server that decides another's failovers. An installer is the chart or operator of a group.
 """
@@ -32,10 +32,10 @@ from chaosblink.discovery.pod_search import (
 )
 from chaosblink.discovery.pod_services import (
     best_service,
-    has_direct_way,
-    login_page,
+    has_service_to_leader,
+    login_page_service,
     pooler_container,
-    pooler_of,
+    pooler_service_and_pods,
 )
 from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.instances import PlatformError
@@ -44,9 +44,9 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 
 
-def described(api: Api) -> str:
+def propose_platform_file(api: Api) -> str:
     """Return the cluster's servers as YAML with comments; PlatformError if there are none. Changes nothing."""
-    all_groups = servers(api)
+    all_groups = server_groups(api)
     if not all_groups:
         ports = ", ".join(map(str, kinds_by_port(signs_by_kind())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
@@ -58,16 +58,16 @@ def described(api: Api) -> str:
         is_pooler = group not in all_groups
         if not why_left_out and not is_pooler:
             in_file[group.kind] = group
-    lines += server_proposals.of_workloads(list(_other_workloads(in_file, all_groups)), in_file)
+    lines += server_proposals.lines_for_workloads(list(_other_workloads(in_file, all_groups)), in_file)
     return "\n".join(lines)
 
 
-def servers(api: Api) -> list[PodGroup]:
+def server_groups(api: Api) -> list[PodGroup]:
     """Return the servers of all namespaces, sorted by kind, namespace and owner."""
-    return servers_below(api, CORE)
+    return server_groups_below(api, CORE)
 
 
-def servers_below(api: Api, root: str) -> list[PodGroup]:
+def server_groups_below(api: Api, root: str) -> list[PodGroup]:
     """Return the servers below a path of the API, which may be that of one namespace."""
     services_by_namespace: dict[str, list[Json]] = defaultdict(list)
     for service in api.ask("list services", f"{root}/services")["items"]:
@@ -92,7 +92,7 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
     entry: dict[str, Any] = {"namespace": group.namespace}
     comments = {}
     entry["selector"], comments["selector"] = group.selector()
-    if group.port != components.KNOWN[group.kind].port:
+    if group.port != components.SERVER_CLASSES[group.kind].port:
         entry["port"] = group.port
 
     containers = group.pods[0]["spec"]["containers"]
@@ -101,7 +101,7 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
     if len(containers) > 1 and not port_identifies_container:
         entry["container"] = container["name"]
 
-    schema = components.entry_of(group.kind)
+    schema = components.entry_class(group.kind)
     if schema.has_service:
         service, comments["service"] = best_service(group)
         if service:
@@ -109,10 +109,10 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
     if schema.account_of:  # a pooler uses the account of its database
         return entry, comments
 
-    login_service, comments["login_service"] = login_page(group)
+    login_service, comments["login_service"] = login_page_service(group)
     if login_service:
         entry["login_service"] = login_service
-    account, account_comments = accounts.proposal(group, container, entry.get("service", ""))
+    account, account_comments = accounts.propose_account(group, container, entry.get("service", ""))
     entry |= account
     comments |= account_comments
     if wait_s := group.installer.failover_wait_s:
@@ -134,7 +134,7 @@ def with_reasons_to_omit(all_groups: list[PodGroup]) -> Iterator[tuple[PodGroup,
             continue
         in_file[group.kind] = group
         pooler = _pooler(group)
-        if pooler and has_direct_way(group):
+        if pooler and has_service_to_leader(group):
             yield pooler, "your applications may not use it; add it if they do"
         elif pooler:
             yield pooler, _why_left_out(pooler, proposed_entry(pooler), in_file, all_groups)
@@ -197,7 +197,7 @@ def _entry_lines(group: PodGroup, why_left_out: str) -> list[str]:
 
 def _pooler(group: PodGroup) -> PodGroup | None:
     """Return the pooler to which the best Service of these servers leads; None if there is none."""
-    service_and_pods = pooler_of(group) if group.signs.pooler else None
+    service_and_pods = pooler_service_and_pods(group) if group.signs.pooler else None
     if not service_and_pods:
         return None
     service, pods = service_and_pods
@@ -228,12 +228,12 @@ def _why_left_out(
     if group.kind in in_file:
         return f"a file has only one {group.kind}"
     for watched in in_file.values():
-        watched_class = components.KNOWN[watched.kind]
+        watched_class = components.SERVER_CLASSES[watched.kind]
         if watched_class.elected_by == group.kind and group not in _electors(watched, all_groups):
             return f"they watch another {watched_class.title}"
     if not entry["selector"]:
         return "their pods share no label"
-    schema = components.entry_of(group.kind)
+    schema = components.entry_class(group.kind)
     if schema.has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
     present_keys = set(entry)
@@ -246,7 +246,7 @@ def _why_left_out(
 
 def _electors(group: PodGroup, all_groups: list[PodGroup]) -> list[PodGroup]:
     """Return the groups that decide a group's failovers: in the same pods, or else in pods of their own."""
-    elector_kind = components.KNOWN[group.kind].elected_by
+    elector_kind = components.SERVER_CLASSES[group.kind].elected_by
     in_namespace = [other for other in all_groups if other.kind == elector_kind and other.namespace == group.namespace]
     sidecars = [elector for elector in in_namespace if elector.pods == group.pods]
     if sidecars:

@@ -14,16 +14,18 @@ from typing import Any
 
 import yaml
 
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.file.server_keys import EACH_SERVER_PREFIX, is_experiment_prefix
 
-SERVICE = "com.docker.compose.service"
+COMPOSE_SERVICE_LABEL = "com.docker.compose.service"
 _FINAL_NUMBER = re.compile(r"[-_.]?\d+$")
 ADVICE = f"These are no stores. `{EACH_SERVER_PREFIX}-kill` takes them away too, to find single points of failure"
 
 
-def of_containers(containers: Iterable[dict[str, Any]], kinds: Collection[str], keys: Mapping[str, str]) -> list[str]:
+def lines_for_containers(
+    containers: Iterable[dict[str, Any]], kinds: Collection[str], keys: Mapping[str, str]
+) -> list[str]:
     """Return the lines for these outputs of `docker inspect`. Each entry also gets `keys`, such as `engine`.
 
     Containers share an entry if they are of one Compose service, or if their names differ only in a final number.
@@ -31,7 +33,7 @@ def of_containers(containers: Iterable[dict[str, Any]], kinds: Collection[str], 
     containers_by_entry = defaultdict(list)
     for container in containers:
         name = container["Name"].lstrip("/")
-        compose_service = (container["Config"].get("Labels") or {}).get(SERVICE)
+        compose_service = (container["Config"].get("Labels") or {}).get(COMPOSE_SERVICE_LABEL)
         entry_name = _FINAL_NUMBER.sub("", compose_service or name)
         containers_by_entry[entry_name].append(name)
     entries = [(entry_name, {CONTAINERS: names, **keys}) for entry_name, names in containers_by_entry.items()]
@@ -40,7 +42,7 @@ def of_containers(containers: Iterable[dict[str, Any]], kinds: Collection[str], 
     return [f"# {ADVICE}.", "# Remove any that must never be touched.", *_lines(entries, kinds)]
 
 
-def of_workloads(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) -> list[str]:
+def lines_for_workloads(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) -> list[str]:
     """Return the lines for these workloads' entries, as comments: a namespace may hold other people's pods."""
     lines = [f"{ADVICE}.", "Uncomment those that may be touched.", *_lines(entries, kinds)]
     return ["", *(f"# {line}" for line in lines)] if entries else []
@@ -56,7 +58,7 @@ def _lines(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) ->
         if name in by_name:
             name = f"{name}-{len(by_name)}"
         by_name[name] = entry
-    return [f"{SERVERS}:", *(f"  {_one_line(name, entry)}" for name, entry in sorted(by_name.items()))]
+    return [f"{SERVERS_KEY}:", *(f"  {_one_line(name, entry)}" for name, entry in sorted(by_name.items()))]
 
 
 def _one_line(name: str, entry: dict[str, Any]) -> str:

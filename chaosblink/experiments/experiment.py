@@ -22,7 +22,7 @@ from typing import Any
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import actions, components, faults
-from chaosblink.clients.workload import usable_paths
+from chaosblink.clients.workload import deadlines_of_optional_paths
 from chaosblink.experiments import experiment_parts, methods
 from chaosblink.experiments.experiment_environment import (
     carrier_variables,
@@ -40,9 +40,9 @@ from chaosblink.judgement import kinds, promises
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.file.place_keys import FAILOVER
 from chaosblink.system import scalars, text_files, yaml_files
-from chaosblink.system.locations import EXPERIMENTS, ROOT
+from chaosblink.system.locations import EXPERIMENTS_FOLDER, ROOT
 from chaosblink.system.schemas import did_you_mean
-from chaosblink.system.terminal import aligned
+from chaosblink.system.terminal import align_columns
 
 DEFAULT_TAG = "default"
 """The tag of the experiments that run if the user names none."""
@@ -175,11 +175,12 @@ def read(
     """
     try:
         content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
-        # YAML values are read with their original text. `scalars.meant` returns what they mean, None for an empty one.
+        # YAML values are read with their original text. `scalars.with_yaml_meanings` returns what they mean, None for
+        # an empty one.
         if not isinstance(content, dict) or not content:
-            what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
+            what = "is not a mapping of keys" if scalars.with_yaml_meanings(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
-        content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
+        content = {key: value for key, value in content.items() if scalars.with_yaml_meanings(value) is not None}
         experiment_parts.rename_old_controls(content)
         content = _with_method_steps(file, content, description)
         return from_content(file, with_variables(content, variables, var_files))
@@ -227,9 +228,11 @@ def from_content(file: Path, content: dict[str, Any]) -> Experiment:
         component=component,
         faults=_injected_faults(our_actions, stagings),
         set_number=int(in_set[1]) if in_set else 0,
-        seconds=experiment_parts.number_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
-        rounds=experiment_parts.number_setting(file, extensions, "rounds", scalars.whole, DEFAULT_ROUNDS, least=1),
-        kind_cores=experiment_parts.number_setting(file, extensions, "kind_cores", scalars.whole, 0),
+        seconds=experiment_parts.number_setting(file, extensions, "round_takes_s", scalars.parse_whole_duration, 0),
+        rounds=experiment_parts.number_setting(
+            file, extensions, "rounds", scalars.parse_whole_number, DEFAULT_ROUNDS, least=1
+        ),
+        kind_cores=experiment_parts.number_setting(file, extensions, "kind_cores", scalars.parse_whole_number, 0),
         local_because=str(extensions.get("local_because", "")),
         also_used=also_used,
         storm_s=int_argument(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_STORM_S) if storm_lengths else 0,
@@ -264,24 +267,26 @@ def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[StagedPla
 def _also_used(file: Path, extensions: dict[str, Any]) -> tuple[str, ...]:
     """Return the further client paths that an experiment asks for; PlatformError for an unknown one."""
     paths = tuple(map(str, extensions.get("also_used", ())))
-    if unknown := [path for path in paths if path not in usable_paths()]:
-        raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
+    if unknown := [path for path in paths if path not in deadlines_of_optional_paths()]:
+        raise PlatformError(
+            f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(deadlines_of_optional_paths())}"
+        )
     return paths
 
 
 def _component_under_fault(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
     """Return the component under fault: the first that a tag names, or else a victim."""
     words = [*tags, *(victim.partition("/")[0] for victim in victims)]
-    component = next((name for name in words if name in components.KNOWN), "")
+    component = next((name for name in words if name in components.SERVER_CLASSES), "")
     if not component:
-        wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
+        wanted = f"of which the first is the component under fault: {', '.join(components.SERVER_CLASSES)}"
         raise PlatformError(f"{file} has no `tags`, {wanted}")
     return component
 
 
 def installed_files() -> dict[str, Path]:
     """Return name and file of every experiment in `experiments/`."""
-    return kinds.files_in(EXPERIMENTS)
+    return kinds.files_in(EXPERIMENTS_FOLDER)
 
 
 def read_installed(complain: Callable[[str], None]) -> list[Experiment]:
@@ -302,14 +307,14 @@ def find(
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
     files = installed_files()
     path = Path(name_or_path)
-    candidates = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS / path]
+    candidates = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS_FOLDER / path]
     file = next((each.absolute() for each in candidates if each.is_file()), None)
     if file is None:
         hint = did_you_mean(path.stem, files) or "; `chaosblink run --list` lists all"
         if "://" in name_or_path:
             hint = ": download it and name the file"
         raise PlatformError(f"no experiment {name_or_path!r}{hint}")
-    text_files.check_names(file.name)
+    text_files.check_path_encoding(file.name)
     experiment = read(file, variables, var_files, description)
     if experiment.broken:
         raise PlatformError(experiment.broken)
@@ -394,4 +399,4 @@ def table(complain: Callable[[str], None], experiments: list[Experiment] | None 
         if not each.broken:
             tags = ", ".join(tag for tag in each.tags if tag != DEFAULT_TAG)
             rows.append((each.name, "yes" if DEFAULT_TAG in each.tags else "", f"{each.seconds} s", tags, each.title))
-    return "\n".join(aligned(rows))
+    return "\n".join(align_columns(rows))

@@ -21,7 +21,12 @@ from chaoslib.secret import load_secrets
 
 from chaosblink.experiments import value_types, variables
 from chaosblink.system import scalars
-from chaosblink.system.environment import CALLERS, CARRIED, SECRETS, as_called
+from chaosblink.system.environment import (
+    CALLERS_ENVIRONMENT,
+    CARRIED_PREFIX,
+    CARRIED_SECRET_PREFIX,
+    callers_environment_restored,
+)
 from chaosblink.system.text_files import FileError
 
 OUR_VARIABLE_PREFIX = "CHAOSBLINK_"
@@ -64,24 +69,24 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
             raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
         configuration |= variables.parse_var_option(pair, configuration)
     for name, value in configuration.items():
-        if SECRET_NAME.search(name) and not isinstance(scalars.meant(value), bool | dict):
-            configuration[name] = scalars.as_written(value)  # the password 010 is no number
+        if SECRET_NAME.search(name) and not isinstance(scalars.with_yaml_meanings(value), bool | dict):
+            configuration[name] = scalars.with_written_text(value)  # the password 010 is no number
     blocks = {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
     return value_types.with_final_types(content | blocks)
 
 
 def carrier_variables() -> dict[str, str]:
     """Return the variables that `with_shell_variables_restored` needs; empty if this process has changed none."""
-    return {carrier: CALLERS[name] for name, carrier in _carrier_names().items()}
+    return {carrier: CALLERS_ENVIRONMENT[name] for name, carrier in _carrier_names().items()}
 
 
 def _carrier_names() -> dict[str, str]:
     """Map each variable of the caller that this process dropped or changed to a new name that carries its value."""
     carriers = {}
-    for name, value in CALLERS.items():
+    for name, value in CALLERS_ENVIRONMENT.items():
         if os.environ.get(name) != value and _CARRIABLE.fullmatch(name):
             prefix = (
-                SECRETS if SECRET_NAME.search(name) else CARRIED
+                CARRIED_SECRET_PREFIX if SECRET_NAME.search(name) else CARRIED_PREFIX
             )  # our control hides the values with the first prefix
             carriers[name] = f"{prefix}{name}"
     return carriers
@@ -188,7 +193,7 @@ class _SecretExtractor:
     def _from_vault(self, entry: dict[str, Any], configuration: dict[str, Any]) -> Any:
         """Read the secret from Vault now, because only this process knows the caller's proxy and `VAULT_CACERT`."""
         try:
-            with as_called():
+            with callers_environment_restored():
                 return load_secrets({"": entry}, load_configuration(configuration))[""]
         except Exception as error:  # several libraries raise their own types
             why = " ".join(str(error).split()) or type(error).__name__
@@ -208,11 +213,11 @@ class _SecretExtractor:
             or str(entry["key"]).startswith(OUR_VARIABLE_PREFIX)
         ):
             return entry
-        value = CALLERS.get(entry["key"], os.environ.get(entry["key"]))
+        value = CALLERS_ENVIRONMENT.get(entry["key"], os.environ.get(entry["key"]))
         text = entry.get("default") if value is None else value
         if entry.get("env_var_type") == "bool" and isinstance(text, str):
             try:
-                value = str(scalars.switch(text))  # the toolkit takes `off` and every typo for true
+                value = str(scalars.parse_boolean(text))  # the toolkit takes `off` and every typo for true
             except ValueError as wanted:
                 raise FileError(f"{self._file} reads {entry['key']}, which takes {wanted}") from None
         if value is not None:
@@ -229,6 +234,6 @@ class _SecretExtractor:
         if not secret:
             for match in EMBEDDED_SECRET.finditer(value):
                 self._export(match[2], secret=True)
-        key = f"{SECRETS if secret else 'EXPERIMENT_VALUE_'}{next(_numbers)}"
+        key = f"{CARRIED_SECRET_PREFIX if secret else 'EXPERIMENT_VALUE_'}{next(_numbers)}"
         os.environ[key] = value
         return {"type": "env", "key": key}

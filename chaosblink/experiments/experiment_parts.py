@@ -74,7 +74,7 @@ def with_corrected_title(
     partitions = [each.get("arguments", {}) for each in our_actions if each["func"] == "isolate"]
     switches = [substitute(each, configuration, None).get("clients") or False for each in partitions]
     known_switches = (each for each in switches if "$" not in str(each))  # an open `${name}` has no value yet
-    cuts_off_clients = any(map(scalars.switch, known_switches))
+    cuts_off_clients = any(map(scalars.parse_boolean, known_switches))
     if not cuts_off_clients:
         return content
     corrected = content | {"title": _with_clients(str(content["title"]))}

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.experiments.experiment_environment import with_variables
@@ -43,9 +43,9 @@ def generated_experiments(parts: Parts, storm_s: int = 0) -> dict[str, Experimen
 
     Those for kinds of server that the file lacks are included, so that naming one gets a reason and not "unknown".
     """
-    installed_kinds = [kind for kind in components.describable() if kind in installed("components")]
+    installed_kinds = [kind for kind in components.platform_file_kinds() if kind in installed("components")]
     # The file's `other` servers are not products that we know, so no method applies to them.
-    kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other(kind))
+    kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other_server(kind))
     from_methods = for_platform.experiments_from_methods(FileSettings(usable_entries(parts).content), kinds, storm_s)
     return from_methods | single_points.experiments(usable_entries(parts))
 
@@ -154,5 +154,5 @@ def usable_entries(parts: Parts, progress: Callable[[str], None] = lambda _: Non
     """Return the file without the entries that depend on a missing one, such as a pooler without its database."""
     incomplete = {kind: why for kind in parts if (why := refusals.missing_entry(kind, parts))}
     for kind, why in incomplete.items():
-        progress(f"{components.KNOWN[kind].title} is not tried: {why}")
+        progress(f"{components.SERVER_CLASSES[kind].title} is not tried: {why}")
     return Parts({kind: entry for kind, entry in parts.content.items() if kind not in incomplete})

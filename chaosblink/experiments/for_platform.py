@@ -21,8 +21,8 @@ from typing import Any
 
 from chaosblink.clients import stores
 from chaosblink.clients.paths import LOGIN_PATH
-from chaosblink.components import store_for
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components import store_served_by
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.experiments import experiment, experiment_parts, methods, storm_plan
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.history import READ_BACK_KEY, USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, user_path_name
@@ -132,18 +132,18 @@ class _PromiseMaker:
         self._chosen = chosen
         self._description = description
         self._copies = copies
-        self._store = store_for(chosen.component)
+        self._store = store_served_by(chosen.component)
         """The store that is the component under fault, or is behind it."""
         self._hit = [chosen.component]
         """The components whose bounds apply: the one under fault, or all that a storm or a lost server may affect."""
         if chosen.storm_s:
             self._hit = [tag for tag in chosen.tags if tag in description.components]
-        if chosen.component == SERVERS:
+        if chosen.component == SERVERS_KEY:
             self._hit = description.components or self._hit
         self._labels = (
             _labels_of_users_experiment(chosen) if chosen.has_file else kinds.Labels(chosen.tags, chosen.method)
         )
-        self._stores = {name: store for name in description.components if (store := stores.kind(name))}
+        self._stores = {name: store for name in description.components if (store := stores.store_class_of(name))}
         self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
         """The stores that must lose no acknowledged write."""
 
@@ -194,7 +194,9 @@ class _PromiseMaker:
             # whether some of these may be lost.
             kind_of_path = next((key for key in ("may_lose", READ_BACK_KEY) if key in path), "")
             if template["for_each"] in ("path", kind_of_path):
-                bounds = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
+                bounds = {
+                    key: scalars.parse_whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path
+                }
                 words = self._words(name=name, path=user_path_name(name, path), application=USER_PATH_PREFIX + name)
                 yield self._filled(template, words, self._bounds() | bounds)
         if self._description.has_locustfile and template["for_each"] == "path":
@@ -235,7 +237,7 @@ class _PromiseMaker:
 
     def _may_lose(self, store: str) -> int:
         """Return the seconds of writes that a store may lose. An experiment's own limit applies only if it is hit."""
-        is_hit = self._store in (store, SERVERS) or self._chosen.storm_s
+        is_hit = self._store in (store, SERVERS_KEY) or self._chosen.storm_s
         return self._description.settings(store, self.name if is_hit else "").may_lose
 
     def _bounds(self) -> dict[str, int]:

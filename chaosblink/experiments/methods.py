@@ -35,7 +35,7 @@ from chaosblink.platforms.file.method_settings import (
 )
 from chaosblink.probes import FAILOVER_S, LONGEST_FAILOVER_S
 from chaosblink.system import plugins, scalars, yaml_files
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 from chaosblink.system.schemas import did_you_mean
 
 __all__ = [
@@ -111,7 +111,7 @@ class Method:
         """Return the roles of a component for which it makes an experiment."""
         if component in self.not_for or (self.only_for and component not in self.only_for):
             return []
-        kind = components.KNOWN[component]
+        kind = components.SERVER_CLASSES[component]
         if not kind.leading:
             return ["any" for each in self.hits if each == "server"]
         roles = {"leader": kind.leading, "follower": kind.working[-1]}  # the product's own words for them
@@ -121,13 +121,16 @@ class Method:
 @cache
 def shared_methods() -> dict[str, Method]:
     """Return every method by the name of its file."""
-    return {file.stem: Method(**yaml_files.read_yaml(file)) for file in sorted((EXPERIMENTS / METHODS).glob("*.yaml"))}
+    return {
+        file.stem: Method(**yaml_files.read_yaml(file))
+        for file in sorted((EXPERIMENTS_FOLDER / METHODS).glob("*.yaml"))
+    }
 
 
 @cache
 def installed_description() -> FileSettings:
     """Return the description for runs without a platform file, which the plug-in of that platform brings."""
-    files = [each.DESCRIPTION for each in plugins.every("promises").values()]
+    files = [each.DESCRIPTION for each in plugins.load_all("promises").values()]
     return FileSettings({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
@@ -205,7 +208,7 @@ def _without_written_out(content: Content) -> Content:
 
 def checksum(content: Content) -> str:
     """Return the checksum of an experiment's written-out steps, by which a user's changes to them are noticed."""
-    parts = scalars.meant({key: content.get(key) for key in WRITTEN_OUT})
+    parts = scalars.with_yaml_meanings({key: content.get(key) for key in WRITTEN_OUT})
     return f"{zlib.crc32(json.dumps(parts, sort_keys=True, default=str).encode()):08x}"
 
 
@@ -216,9 +219,11 @@ class _AppliedMethod:
         self._content = content
         own = extension(content)
         self._component = str(next(iter(content.get("tags", ())), ""))
-        if self._component not in components.KNOWN:
-            raise PlatformError(f"its first tag must be the component under fault: {', '.join(components.KNOWN)}")
-        self._kind = components.KNOWN[self._component]
+        if self._component not in components.SERVER_CLASSES:
+            raise PlatformError(
+                f"its first tag must be the component under fault: {', '.join(components.SERVER_CLASSES)}"
+            )
+        self._kind = components.SERVER_CLASSES[self._component]
         self.method = _method_of(content)
         self._role = str(own.get("role") or self._kind.leading or "any")
         self._hits_leader = self._role == self._kind.leading
@@ -353,7 +358,7 @@ def _method_of(content: Content) -> Method:
         return Method(steps, own["ends"])
     if (name := str(own["method"])) not in shared_methods():
         raise PlatformError(
-            f"there is no method {name}{did_you_mean(name, shared_methods()) or f' in {EXPERIMENTS / METHODS}'}"
+            f"there is no method {name}{did_you_mean(name, shared_methods()) or f' in {EXPERIMENTS_FOLDER / METHODS}'}"
         )
     if steps or "ends" in own:
         raise PlatformError(f"it names the method {name} and has its own steps or `ends`: remove one of them")

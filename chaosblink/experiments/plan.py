@@ -18,10 +18,10 @@ from chaosblink.experiments import seeds
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.watched_maintenance import Maintenance
-from chaosblink.platforms.kubernetes.names import MOUNTED
+from chaosblink.platforms.kubernetes.names import POD_MOUNTS_FOLDER
 from chaosblink.recording import plan_facts
 from chaosblink.recording.plan_facts import PlanEntry, PlanFacts
-from chaosblink.system.redaction import SECRET_ARGUMENT, keep_names
+from chaosblink.system.redaction import SECRET_ARGUMENT, protect_names
 
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""
@@ -116,7 +116,7 @@ def _repeat_command(experiment: Experiment, number: int, options: Options, platf
 
 def _path_for_user(file: str) -> str:
     """Return only the name of a file that came with a Job, because its path exists only in the pod."""
-    return Path(file).name if Path(file).is_relative_to(MOUNTED) else file
+    return Path(file).name if Path(file).is_relative_to(POD_MOUNTS_FOLDER) else file
 
 
 def _chart_options() -> list[str]:
@@ -147,7 +147,9 @@ def write(
 
     `stopped` says why the machine has cut the plan short.
     """
-    keep_names(planned.folder for planned in plan)  # the removal of secrets must not alter these, even if one matches
+    protect_names(
+        planned.folder for planned in plan
+    )  # the removal of secrets must not alter these, even if one matches
     rounds = [cast(PlanEntry, asdict(planned)) for planned in plan]
     facts: PlanFacts = {"seed": seed, "rounds": rounds, "not_run": not_run or {}}
     if stopped:

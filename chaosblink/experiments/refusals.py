@@ -12,7 +12,7 @@ import os
 from collections.abc import Iterable
 
 from chaosblink import components, faults
-from chaosblink.components.other_servers import SERVERS, is_other
+from chaosblink.components.other_servers import SERVERS_KEY, is_other_server
 from chaosblink.experiments.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.single_points import SinglePointExperiment
@@ -27,7 +27,7 @@ from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import traits
-from chaosblink.system.environment import BLOCK
+from chaosblink.system.environment import BLOCK_FOLDER_VARIABLE
 from chaosblink.system.plugins import installed
 
 
@@ -102,7 +102,7 @@ def _missing_server(chosen: Experiment, target: Target) -> str:
 
 
 def _components(chosen: Experiment) -> list[str]:
-    return [name for name in (*chosen.tags, chosen.component) if name in components.KNOWN]
+    return [name for name in (*chosen.tags, chosen.component) if name in components.SERVER_CLASSES]
 
 
 def place_refusal(chosen: Experiment, target: Target) -> str:
@@ -126,7 +126,7 @@ def fault_refusal(chosen: Experiment, target: Target) -> str:
 
 
 def _restart_refusal(chosen: Experiment, target: Target) -> str:
-    return target.cannot_restart_in_partition() if chosen.restarts_in_partition else ""
+    return target.why_restart_ends_partition() if chosen.restarts_in_partition else ""
 
 
 def _service_refusal(chosen: Experiment, target: Target) -> str:
@@ -151,7 +151,7 @@ def what_file_lacks(chosen: Experiment, parts: Parts) -> str:
     """Return what a platform file lacks for an experiment."""
     if why := chosen.file_lacks or missing_entry(chosen.component, parts):
         return why
-    may_hit_any_server = chosen.component == SERVERS
+    may_hit_any_server = chosen.component == SERVERS_KEY
     if may_hit_any_server and not _has_clients(parts):
         return "the platform file has no store and no path, so no client could notice the fault"
     if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
@@ -162,7 +162,7 @@ def what_file_lacks(chosen: Experiment, parts: Parts) -> str:
 
 def _has_clients(parts: Parts) -> bool:
     """Return whether our clients have anything to use: requests to the user's application, or a product's servers."""
-    return bool(parts.paths) or any(not is_other(kind) and not missing_entry(kind, parts) for kind in parts)
+    return bool(parts.paths) or any(not is_other_server(kind) and not missing_entry(kind, parts) for kind in parts)
 
 
 def missing_entry(kind: str, parts: Parts) -> str:
@@ -170,9 +170,9 @@ def missing_entry(kind: str, parts: Parts) -> str:
 
     Besides its own, a pooler needs that of its store, and a store that of the servers which elect its leader.
     """
-    if kind == SERVERS or (kind in parts and parts[kind].place == MANAGED_ENDPOINT):
+    if kind == SERVERS_KEY or (kind in parts and parts[kind].place == MANAGED_ENDPOINT):
         return ""
-    needed = filter(None, (kind, components.store_for(kind), components.KNOWN[kind].elected_by))
+    needed = filter(None, (kind, components.store_served_by(kind), components.SERVER_CLASSES[kind].elected_by))
     return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
 
 
@@ -186,7 +186,7 @@ def why_only_for_plugin_platform(chosen: Experiment) -> str:
 
 def check_usable_in_with_block(chosen: list[Experiment], parts: Parts | None) -> None:
     """Raise PlatformError if we cannot keep the fault for as long as a test is inside `with chaos.during(...)`."""
-    if BLOCK not in os.environ:  # no such test has started this run
+    if BLOCK_FOLDER_VARIABLE not in os.environ:  # no such test has started this run
         return
     installed_in_a_cluster = os.environ.get(TARGET_VARIABLE, "local") != "local"
     on_pods = installed_in_a_cluster if parts is None else parts.in_cluster

@@ -21,7 +21,7 @@ from chaosblink.judgement.promises import Promise
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 Complain = Callable[[str], None]
 
@@ -116,7 +116,7 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
     if any(isinstance(each, watched_maintenance.Maintenance) for each in chosen):
         return len(names)
     if not isinstance(target, FileTarget):
-        return len(names.union(kinds.files_in(EXPERIMENTS)))
+        return len(names.union(kinds.files_in(EXPERIMENTS_FOLDER)))
     possible = _checked_against_file(file_choice.generated_experiments(target.parts).values(), target.parts).possible
     return len(names.union(each.name for each in possible))
 

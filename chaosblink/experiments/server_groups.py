@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from chaosblink.components.other_servers import PREFIX
+from chaosblink.components.other_servers import OTHER_SERVER_PREFIX
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target, selectors
 from chaosblink.platforms.file.server_keys import ACCEPTED_SINGLE_POINTS, GROUPS
@@ -24,7 +24,7 @@ def selector_of(instances: list[Instance]) -> str:
 
 def names_of(target: Target, instance: Instance) -> set[str]:
     """Return the names by which the file may refer to a server: its own, its entry's, and its machine's or node's."""
-    names = {instance.name, instance.component.removeprefix(PREFIX), instance.node}
+    names = {instance.name, instance.component.removeprefix(OTHER_SERVER_PREFIX), instance.node}
     if isinstance(target, HostsTarget):
         server = target.server(instance)
         names |= {server.name, server.host.destination}

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components, probes
-from chaosblink.components.other_servers import PREFIX, SERVERS, is_other
+from chaosblink.components.other_servers import OTHER_SERVER_PREFIX, SERVERS_KEY, is_other_server
 from chaosblink.experiments import experiment, methods, server_groups
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.faults.kill import BACK_OFF_S
@@ -74,12 +74,14 @@ def experiments(parts: Parts) -> dict[str, Experiment]:
 
 
 def _generate(parts: Parts) -> Iterator[Experiment]:
-    for kind in filter(is_other, parts):
-        name = kind.removeprefix(PREFIX)
+    for kind in filter(is_other_server, parts):
+        name = kind.removeprefix(OTHER_SERVER_PREFIX)
         for suffix in _faults_by_suffix():
             yield _make_experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
     place = "node" if parts.in_cluster else "machine"
-    stores_with_a_leader = [components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading]
+    stores_with_a_leader = [
+        components.SERVER_CLASSES[kind] for kind in parts if components.SERVER_CLASSES[kind].leading
+    ]
     for suffix in _faults_by_suffix(together=True):
         for group in parts.content.get(GROUPS, {}):
             yield _make_experiment(parts, group, suffix, f"the group {group}", group=group)
@@ -200,7 +202,7 @@ def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **v
         if subject.startswith(f"{ONE_SERVER_PREFIX}-")
         else event[0].upper() + event[1:],  # a name keeps its case
         "description": DESCRIPTION,
-        "tags": [SERVERS, TAKEN_AWAY_TAG, "every-store", methods.HELD_TAG],
+        "tags": [SERVERS_KEY, TAKEN_AWAY_TAG, "every-store", methods.HELD_TAG],
         "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **bounds}],
         "controls": [{"name": "chaosblink", "provider": methods.OUR_CONTROL}],
         "method": [
@@ -240,8 +242,10 @@ class _Times:
 def _times(parts: Parts, name: str) -> _Times:
     """Derive an experiment's times from the file's longest bounds, because a lost server may affect any client."""
     description = FileSettings(parts.content)
-    settings = [description.settings(each, name) for each in description.components or [SERVERS]]
-    of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
+    settings = [description.settings(each, name) for each in description.components or [SERVERS_KEY]]
+    of_paths = [
+        scalars.parse_whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path
+    ]
     back_within = max(*(each.back_within for each in settings), *of_paths, 0)
     # `chaosblink describe` suggests twice a failure detector's timeout as `back_within`, so half of it is that timeout.
     away = settings[0].hold_for or max(MIN_AWAY_S, back_within // 2)

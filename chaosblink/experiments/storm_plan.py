@@ -64,7 +64,7 @@ Victims = dict[str, tuple[str, ...]]
 
 def victims_among(names: Iterable[str]) -> Victims:
     """Return the selectors of the victims in each store. A leader is listed twice, so that it is hit more often."""
-    kinds = [store.server for name in names if (store := stores.kind(name)) and store.server.leading]
+    kinds = [store.server for name in names if (store := stores.store_class_of(name)) and store.server.leading]
     # This order is part of what a seed means: another one would draw other storms.
     kinds.sort(key=lambda kind: (kind.has_sets, not kind.takes_clock_jumps))
     victims = {}
@@ -82,7 +82,7 @@ def _cards() -> list[tuple[str, traits.Card]]:
 
 def _stores_for(card: traits.Card, victims: Victims) -> list[str]:
     """Return the stores that a card suits. Its `only_if` names an attribute that a store's class must have set."""
-    return [store for store in victims if not card.only_if or getattr(components.KNOWN[store], card.only_if)]
+    return [store for store in victims if not card.only_if or getattr(components.SERVER_CLASSES[store], card.only_if)]
 
 
 def victims_of(target: Target) -> Victims:
@@ -95,7 +95,7 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
 
     They write without a timeout, so only they keep trying a leader that has been replaced.
     """
-    one_path_each = {store_of(path.path): path for path in workload.every_stores_paths(spec)}
+    one_path_each = {store_of(path.path): path for path in workload.paths_of_all_stores(spec)}
     return [patient for path in one_path_each.values() for patient in workload.patient_paths(spec, [path])]
 
 
@@ -120,7 +120,7 @@ def draw_waves(seed: int, seconds: int, without: dict[str, str], victims: Victim
     Faults are dealt like cards, so that every kind occurs before any is repeated. Without `victims`, every installed
     store is hit. The faults in `without` are left out.
     """
-    victims = victims_among(stores.names()) if victims is None else victims
+    victims = victims_among(stores.installed_names()) if victims is None else victims
     generator = random.Random(seed)
     cards = [_Candidate(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
     cards = [card for card in cards if card.fault not in without and card.stores]

@@ -1,8 +1,8 @@
 """Decides where a value in an experiment's file is text, although YAML would read a switch or a number.
 
-A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with `Written`
-values, which are strings that also keep what YAML makes of them (`meaning`). `with_final_types` chooses one of the two
-for each.
+A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with
+`UnquotedScalar` values, which are strings that also keep what YAML makes of them (`meaning`). `with_final_types`
+chooses one of the two for each.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 
 from chaosblink.injection import step_checks
 from chaosblink.system import scalars
-from chaosblink.system.scalars import Written
+from chaosblink.system.scalars import UnquotedScalar
 
 TEXT_KEYS = (
     "title",
@@ -38,20 +38,22 @@ _REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\{(\w+)\}")
 
 
 def with_final_types(content: dict[str, Any]) -> dict[str, Any]:
-    """Return an experiment without `Written` values: each is text where text is wanted, else what YAML makes of it.
+    """Return an experiment in which each `UnquotedScalar` is text where text is wanted, else what YAML makes of it.
 
     Commands, URLs, headers, secrets and this product's functions get the text, also through `${name}`.
     """
     settings = content.get("configuration", {})
     texts = {
-        name: str(value) for name, value in settings.items() if isinstance(value, Written) and value.meaning is not None
+        name: str(value)
+        for name, value in settings.items()
+        if isinstance(value, UnquotedScalar) and value.meaning is not None
     }
     steps = {key: value for key, value in content.items() if key not in ("configuration", "secrets")}
     result: dict[str, Any] = _converted(steps, texts)
     if "configuration" in content:
         result["configuration"] = {str(name): _setting(value, texts) for name, value in settings.items()}
     if "secrets" in content:
-        result["secrets"] = scalars.as_written(content["secrets"])
+        result["secrets"] = scalars.with_written_text(content["secrets"])
     return result
 
 
@@ -59,7 +61,7 @@ def _setting(value: Any, texts: dict[str, str]) -> Any:
     """Convert an entry of `configuration`. One with a `type` says where the toolkit finds the value."""
     if isinstance(value, dict) and "type" in value:
         return _converted(_with_text_default(value), texts)
-    return scalars.meant(value)
+    return scalars.with_yaml_meanings(value)
 
 
 def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data: bool = False) -> Any:
@@ -79,11 +81,11 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
         return {
             str(key): _converted(inner, texts, as_text=key in text_keys, is_data=key == "arguments")
             for key, inner in node.items()
-            if key not in OPTIONAL_KEYS or scalars.meant(inner) is not None
+            if key not in OPTIONAL_KEYS or scalars.with_yaml_meanings(inner) is not None
         }
-    if isinstance(node, Written):
+    if isinstance(node, UnquotedScalar):
         if as_text:
-            return scalars.as_written(node)
+            return scalars.with_written_text(node)
         return node.meaning if is_data else _decimal(node)
     if isinstance(node, str):
         if not as_text and _ONLY_A_REFERENCE.fullmatch(node):
@@ -95,7 +97,7 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
 def _with_text_default(entry: dict[str, Any]) -> dict[str, Any]:
     """Keep the default of a setting from the environment as text if a number would lose a digit, as 1.10 does."""
     default = entry.get("default")
-    if not isinstance(default, Written):
+    if not isinstance(default, UnquotedScalar):
         return entry
     is_number = type(default.meaning) in (int, float)
     if is_number and str(default.meaning) != default:
@@ -103,10 +105,10 @@ def _with_text_default(entry: dict[str, Any]) -> dict[str, Any]:
     return entry
 
 
-def _decimal(value: Written) -> Any:
+def _decimal(value: UnquotedScalar) -> Any:
     """Return the value as YAML reads it, except that 010 is ten and 12:30 stays text."""
     if isinstance(value.meaning, bool) or not isinstance(value.meaning, int | float):
         return value.meaning
     with suppress(ValueError):
-        return scalars.number(value)
+        return scalars.parse_number(value)
     return str(value) if ":" in value else value.meaning

@@ -1,8 +1,9 @@
 """Reads the values that a user gives to experiments with `--var` and `--var-file`, and warns of those that are unused.
 
 A value replaces an entry in the experiment's `configuration`, and takes that entry's type. A file is YAML or JSON with
-the blocks `configuration` and `secrets`, or a .env file, whose lines join the variables of the user's shell (CALLERS).
-A `Written` value keeps the text as it was typed, and `scalars.meant` returns the switch or number that it stands for.
+the blocks `configuration` and `secrets`, or a .env file, whose lines join the variables of the user's shell.
+A `UnquotedScalar` value keeps the text as it was typed, and `scalars.with_yaml_meanings` returns the switch or number
+that it stands for.
 """
 
 from __future__ import annotations
@@ -22,8 +23,8 @@ from dotenv.variables import Variable, parse_variables
 
 from chaosblink.experiments import methods
 from chaosblink.system import scalars, text_files, yaml_files
-from chaosblink.system.environment import CALLERS
-from chaosblink.system.scalars import Written
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
+from chaosblink.system.scalars import UnquotedScalar
 from chaosblink.system.text_files import FileError
 
 _TYPO_SIMILARITY = 0.65
@@ -162,15 +163,15 @@ def _typed_like(usual: Any, text: str, source: str) -> Any:
     """Return a given text as a switch or a number if the experiment's own value is one."""
     if isinstance(usual, dict):  # a setting from the environment shows its type only by its default
         usual = usual.get("default")
-    usual = scalars.meant(usual)
+    usual = scalars.with_yaml_meanings(usual)
     if isinstance(usual, bool):
         try:
-            return Written.of(text, scalars.switch(text))
+            return UnquotedScalar.of(text, scalars.parse_boolean(text))
         except ValueError as wanted:
             raise FileError(f"{source} takes {wanted}, not {text!r}") from None
     with suppress(ValueError):  # it may be a duration, or meant as text
         if isinstance(usual, int | float):
-            return Written.of(text, scalars.number(text))
+            return UnquotedScalar.of(text, scalars.parse_number(text))
     return text
 
 
@@ -184,7 +185,7 @@ def read_var_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
         return {**blocks, "configuration": _typed_settings(blocks.get("configuration", {}), configuration, file)}
     replacing = {}
     for name, text in _env_lines(file):
-        CALLERS[name] = text
+        CALLERS_ENVIRONMENT[name] = text
         is_plain_setting = name in configuration and not isinstance(configuration[name], dict | list)
         if is_plain_setting:
             replacing[name] = text
@@ -195,10 +196,10 @@ def _read_blocks(file: Path) -> dict[str, Any]:
     """Return the non-empty blocks of a YAML or JSON file; FileError if it holds anything else."""
     is_json = file.suffix.lower() == ".json"
     content = text_files.read_json(file) if is_json else yaml_files.read_yaml(file, written=True)
-    if scalars.meant(content) is None:
+    if scalars.with_yaml_meanings(content) is None:
         return {}
     if isinstance(content, dict) and set(content) <= {"configuration", "secrets"}:
-        blocks = {name: block for name, block in content.items() if scalars.meant(block) is not None}
+        blocks = {name: block for name, block in content.items() if scalars.with_yaml_meanings(block) is not None}
         if all(isinstance(block, dict) for block in blocks.values()):
             return blocks
     raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
@@ -244,6 +245,8 @@ def _env_lines(file: Path) -> Iterator[tuple[str, str]]:
 def _expanded(value: str, place: str) -> str:
     """Replace each `${NAME}` in a value with a variable of the user's shell; FileError if that is not set."""
     parts = list(parse_variables(value))
-    if any(isinstance(part, Variable) and part.default is None and part.name not in CALLERS for part in parts):
+    if any(
+        isinstance(part, Variable) and part.default is None and part.name not in CALLERS_ENVIRONMENT for part in parts
+    ):
         raise FileError(f"{place}: a ${{NAME}} in the value is not set; put the value in single quotes if it is text")
-    return "".join(part.resolve(CALLERS) for part in parts)
+    return "".join(part.resolve(CALLERS_ENVIRONMENT) for part in parts)

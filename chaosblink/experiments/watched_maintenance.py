@@ -20,7 +20,7 @@ from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import LOGIN_PATH, logins_of
 from chaosblink.clients.spec import Spec
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.experiments import experiment, for_platform, methods
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
@@ -34,7 +34,7 @@ from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.system import plugins, yaml_files
-from chaosblink.system.environment import MAILBOX
+from chaosblink.system.environment import MAILBOX_VARIABLE
 
 NAME = "watched-maintenance"
 LONGEST_S = 3600
@@ -57,7 +57,7 @@ def experiment_if_named(options: Options, parts: Parts | None) -> Maintenance | 
     """Return the experiment if the options name it; PlatformError if they ask for more than its one round."""
     if NAME not in options.experiments:
         return None
-    if not (os.environ.get(MAILBOX) or names.in_pod()):  # in a cluster, `watch` waits outside the pod
+    if not (os.environ.get(MAILBOX_VARIABLE) or names.in_pod()):  # in a cluster, `watch` waits outside the pod
         raise PlatformError(f"{NAME} needs your command: use `chaosblink watch -- COMMAND`")
     if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
         raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
@@ -68,7 +68,7 @@ def experiment_if_named(options: Options, parts: Parts | None) -> Maintenance | 
         called=NAME,
         set_number=1,  # no replica set is chosen for a fault, so the plan need not draw one
         back_within_s=_longest_bounds(description).back_within,
-        redis_wait=description.settings(SERVERS, NAME).redis_wait,
+        redis_wait=description.settings(SERVERS_KEY, NAME).redis_wait,
     )
 
 
@@ -77,7 +77,7 @@ def promises_for(watched: Maintenance, target: Target) -> list[Promise]:
     parts = target.parts if isinstance(target, FileTarget) else None
     copies = target.copies if isinstance(target, FileTarget) else {}
     description = _description_of(parts)
-    spec = workload.clients(target, NAME, target.state, [])  # the settings of our clients
+    spec = workload.client_spec(target, NAME, target.state, [])  # the settings of our clients
     own = [_not_run_if_managed(each, description) for each in _maintenance_promises(spec, description, copies)]
     return own + _usual_promises(watched, description, copies)
 
@@ -86,13 +86,13 @@ def _description_of(parts: Parts | None) -> FileSettings:
     """Return the platform file or, without one, the bounds that the installed platform has for a maintenance."""
     if parts is not None:
         return FileSettings(parts.content)
-    files = [each.MAINTENANCE for each in plugins.every("promises").values() if hasattr(each, "MAINTENANCE")]
+    files = [each.MAINTENANCE for each in plugins.load_all("promises").values() if hasattr(each, "MAINTENANCE")]
     return FileSettings({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
 def _longest_bounds(description: FileSettings) -> Settings:
     """Return the longest bounds of all components, because a maintenance may touch any of them."""
-    every = [description.settings(name, NAME) for name in description.components or [SERVERS]]
+    every = [description.settings(name, NAME) for name in description.components or [SERVERS_KEY]]
     return Settings(
         back_within=max(each.back_within for each in every),
         redundant_within=max(each.redundant_within for each in every),
@@ -108,7 +108,7 @@ def _content(description: FileSettings) -> dict[str, Any]:
     return {
         "title": "Your maintenance",
         "description": "The clients go on while your own procedure runs. BlinkChaos injects no fault.",
-        "tags": [SERVERS, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
+        "tags": [SERVERS_KEY, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
         "extensions": [{"name": "chaosblink", **own}],
         "runtime": {"hypothesis": {"strategy": "before-method-only"}},
         "controls": [{"name": "chaosblink", "provider": methods.OUR_CONTROL}],
@@ -119,17 +119,17 @@ def _content(description: FileSettings) -> dict[str, Any]:
 def _maintenance_promises(spec: Spec, description: FileSettings, copies: dict[str, int]) -> list[Promise]:
     """Return the promises that only a maintenance has."""
     promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
-    paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
+    paths = [each.path for each in workload.allowed_paths(spec, workload.paths_of_all_stores(spec))]
     writing_paths = [path for path in paths if not path.endswith("/read")]
     # The replica sets `KIND-1`, `KIND-2` and so on share their promises.
-    for kind in dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec)):
+    for kind in dict.fromkeys(store.partition("-")[0] for store in stores.names_on_platform(spec)):
         its_paths = [path for path in writing_paths if store_of(path).partition("-")[0] == kind]
         promises += [replace(each, component=kind) for each in _store_promises(kind, its_paths, description, copies)]
     bounds = _longest_bounds(description)
     if logins_of(spec).offered:
         promise = _outage_promise("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
         promises.append(replace(promise, component=logins_of(spec).component))
-    if ms := 1000 * description.settings(SERVERS, NAME).total_outage:
+    if ms := 1000 * description.settings(SERVERS_KEY, NAME).total_outage:
         sentence = "All interruptions together last at most {bound}"
         total = _promise("total-outage-during-maintenance", sentence, "total_outage", ms, "ms")
         promises.append(replace(total, reason="total_outage"))
@@ -143,8 +143,8 @@ def _store_promises(
     name: str, paths: list[str], description: FileSettings, copies: dict[str, int]
 ) -> Iterator[Promise]:
     """Yield one store's promises: about lost writes, about outages of its client `paths`, and about two leaders."""
-    store = stores.kind(name)
-    title = components.KNOWN[name].title
+    store = stores.store_class_of(name)
+    title = components.SERVER_CLASSES[name].title
     settings = description.settings(name, NAME)
     assert store
     which_servers = {"stores": name, "copies": copies}
@@ -176,7 +176,7 @@ def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **ar
     made = Promise(
         id=name,
         sentence=sentence,
-        component=SERVERS,
+        component=SERVERS_KEY,
         experiments=[NAME],
         checker=checker,
         bound=bound,
@@ -201,6 +201,6 @@ def _usual_promises(watched: Maintenance, description: FileSettings, copies: dic
     every = for_platform.promises_for([watched], description, copies)
     usual = [each for each in every if each.checker in _OF_EVERY_ROUND or each.component in applications]
     # The promises about `may_lose` are not made for an experiment with our second tag, so ask again without it.
-    of_one_fault = for_platform.promises_for([replace(watched, tags=(SERVERS,))], description, copies)
+    of_one_fault = for_platform.promises_for([replace(watched, tags=(SERVERS_KEY,))], description, copies)
     usual += [each for each in of_one_fault if each.checker == "bounded_loss" and each.component in applications]
     return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in usual]

@@ -112,7 +112,7 @@ def time_bracket(earliest: int, latest: int) -> dict[str, Any]:
 def snapshot_victim(target: Breakable, instance: Instance) -> Victim:
     """Return the instance's current life as a victim; FaultError if it is down, because the fault would hit nothing."""
     life = target.lifetime(instance)
-    start_ticks = processes.living(target.processes(instance))
+    start_ticks = processes.start_ticks_of_living(target.processes(instance))
     if life is None or life.pid not in start_ticks:
         raise FaultError(f"{instance.name} is already down: there is nothing to break")
     return Victim(instance.name, life.pid, life.started, start_ticks)
@@ -121,7 +121,7 @@ def snapshot_victim(target: Breakable, instance: Instance) -> Victim:
 def is_running(target: Platform, instance: Instance) -> bool:
     """Return whether the main process is running; a supervisor may not have noticed its death yet."""
     life = target.lifetime(instance)
-    return life is not None and processes.started(life.pid) is not None
+    return life is not None and processes.start_tick(life.pid) is not None
 
 
 def instances_of(target: Platform, victims: list[Victim]) -> list[Instance]:

@@ -65,7 +65,7 @@ class Isolate(ServerFault):
 
         Servers without a leader are not checked: a proxy may be silent just because it has lost the store behind it.
         """
-        server_class = components.KNOWN.get(instance.component)
+        server_class = components.SERVER_CLASSES.get(instance.component)
         has_leader = server_class and server_class.leading
         if has_leader:
             check_answers_clients(target, instance)
@@ -80,7 +80,7 @@ def apply_and_prove_drop(servers: Servers, within: float) -> Span:
 
 def check_answers_clients(target: Target, instance: Instance) -> None:
     """Raise FaultError unless the server tells us its role. A port forwarder alone would accept a mere connection."""
-    component = components.of(target, instance.component)
+    component = components.for_target(target, instance.component)
     try:
         until(lambda: component.role(instance), ANSWER_TIMEOUT_S, "it answers")
     except Timeout:

@@ -62,7 +62,7 @@ class LocalNetwork:
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
         """Plan to drop all packets, and note the peers that the victim reaches now and will lose."""
         self._plan = {"inbound": inbound, "outbound": outbound, "clients": clients}
-        self.evidence["unreachable"] = list(self._target.reached_by(self.instance))
+        self.evidence["unreachable"] = list(self._target.answering_peers(self.instance))
 
     def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
@@ -107,9 +107,9 @@ class LocalNetwork:
         """Raise FaultError if the victim still reaches a peer, or the run's clients are on the wrong side."""
         name = self.instance.name
         spares_clients = not self._plan["clients"]
-        if peers := self._target.reached_by(self.instance):
+        if peers := self._target.answering_peers(self.instance):
             raise FaultError(f"isolate: {name} still reaches {', '.join(peers)}{self._remedy}")
-        answers = self._target.hears_clients(self.instance, ANSWER_TIMEOUT_S if spares_clients else SILENCE_S)
+        answers = self._target.answers_clients(self.instance, ANSWER_TIMEOUT_S if spares_clients else SILENCE_S)
         if answers is not None and answers != spares_clients:  # None: this target cannot tell
             raise FaultError(f"isolate: {name} {'no longer' if spares_clients else 'still'} answers the run's clients")
 

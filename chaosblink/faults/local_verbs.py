@@ -75,7 +75,7 @@ class LocalVerbs:
     def halt(self) -> None:
         """Send SIGSTOP to every victim."""
         for victim, _ in self._pairs:
-            processes.send_to(victim.processes, signal.SIGSTOP)
+            processes.signal_living(victim.processes, signal.SIGSTOP)
         self.moments["signalled"] = time.monotonic_ns()
 
     def freeze(self) -> Span:
@@ -99,10 +99,10 @@ class LocalVerbs:
         start_ticks: dict[int, int] = {}
         for victim, _ in self._pairs:
             start_ticks |= _main_first(victim)
-        with processes.held(start_ticks) as handles:
+        with processes.open_pidfds(start_ticks) as handles:
             self.moments.setdefault("signalled", time.monotonic_ns())  # `halt` may have signalled already
-            processes.send(handles, signal.SIGKILL)
-            gone_at = processes.ends(handles, DEATH_TIMEOUT_S)
+            processes.signal_pidfds(handles, signal.SIGKILL)
+            gone_at = processes.wait_for_ends(handles, DEATH_TIMEOUT_S)
             outlived = sorted(set(handles) - set(gone_at))
         self.kill_newborn()
         missed = sorted({victim.pid for victim, _ in self._pairs} - set(gone_at))
@@ -179,8 +179,8 @@ class LocalVerbs:
     def prepare_thaw(self) -> Callable[[], None]:
         """Find the frozen processes, and return the function that thaws them within milliseconds."""
         by_victim = [self._processes_of(victim, instance) for victim, instance in self._pairs]
-        frozen = {pid: tick for ticks in by_victim for pid, tick in ticks.items() if processes.stopped(pid)}
-        return partial(processes.send_to, frozen, signal.SIGCONT)
+        frozen = {pid: tick for ticks in by_victim for pid, tick in ticks.items() if processes.is_stopped(pid)}
+        return partial(processes.signal_living, frozen, signal.SIGCONT)
 
     def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:
         """Return a line for each sign that one victim is still in the state `leftover`."""
@@ -188,13 +188,13 @@ class LocalVerbs:
         if leftover in (Leftover.PARTITION, Leftover.RULES):
             return network.left()
         if leftover is Leftover.FROZEN:
-            frozen = sorted(filter(processes.stopped, self._processes_of(victim, instance)))
+            frozen = sorted(filter(processes.is_stopped, self._processes_of(victim, instance)))
             return [f"{instance.name}: processes {frozen} are stopped (state T)"] if frozen else []
         if leftover is Leftover.TRACED:
             is_traced = self._tracer.running(instance) or any(map(tracer_of, self._target.processes(instance)))
             return [f"{instance.name} is still traced"] if is_traced else []
         lines = [] if self._is_back(instance) else [f"{instance.name} is down"]
-        survivors = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
+        survivors = [pid for pid, tick in victim.processes.items() if processes.start_tick(pid) == tick]
         was_killed = leftover is Leftover.DEAD and victim.pid not in survivors  # a planned kill may never have happened
         if was_killed and survivors:
             lines.append(f"{instance.name}: processes {survivors} are still running after the kill")
@@ -207,31 +207,31 @@ class LocalVerbs:
 
     def _freeze_remaining(self, victim: Victim, instance: Instance) -> bool:
         """Send SIGSTOP to the processes that still run, and return whether there were none."""
-        if processes.started(victim.pid) != victim.processes[victim.pid]:
+        if processes.start_tick(victim.pid) != victim.processes[victim.pid]:
             return False  # its main process ended before it froze
         running = {
-            pid: tick for pid, tick in self._processes_of(victim, instance).items() if not processes.stopped(pid)
+            pid: tick for pid, tick in self._processes_of(victim, instance).items() if not processes.is_stopped(pid)
         }
-        processes.send_to(running, signal.SIGSTOP)
+        processes.signal_living(running, signal.SIGSTOP)
         return not running
 
     def _processes_of(self, victim: Victim, instance: Instance) -> dict[int, int]:
         """Return the instance's current processes and those of the recorded life that still exist."""
-        recorded = {pid: tick for pid, tick in victim.processes.items() if processes.started(pid) == tick}
-        return recorded | processes.living(self._target.processes(instance))
+        recorded = {pid: tick for pid, tick in victim.processes.items() if processes.start_tick(pid) == tick}
+        return recorded | processes.start_ticks_of_living(self._target.processes(instance))
 
     def _kill_old_processes(self, victim: Victim, instance: Instance) -> bool:
         """Kill the remaining processes of the old life, and return whether there were none."""
-        remains = processes.living(self._target.processes(instance))
+        remains = processes.start_ticks_of_living(self._target.processes(instance))
         life = self._target.lifetime(instance)  # after the list: a life that begins in between is in both
-        main_started = processes.started(life.pid) if life is not None else None
+        main_started = processes.start_tick(life.pid) if life is not None else None
         # the supervisor may still report a dead main process, and the next life may get the same pid
         has_restarted = life is not None and (
             life.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])
         )
         if has_restarted:  # only what is older than the new main process belongs to the old life
             remains = {pid: tick for pid, tick in remains.items() if main_started is not None and tick < main_started}
-        processes.send_to(remains, signal.SIGKILL)
+        processes.signal_living(remains, signal.SIGKILL)
         return not remains
 
     def _keep_down(self) -> None:
@@ -245,10 +245,10 @@ class LocalVerbs:
     def _stop(self, victim: Victim, instance: Instance, evidence: dict[str, Any]) -> None:
         """Shut one server down, while a second thread records when its main process ends."""
         main = {victim.pid: victim.processes[victim.pid]}
-        with processes.held(main) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
+        with processes.open_pidfds(main) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if not handles:
                 raise FaultError(f"stop: {victim.instance} ended before it was stopped")
-            end = watcher.submit(processes.ends, handles, SHUTDOWN_TIMEOUT_S)
+            end = watcher.submit(processes.wait_for_ends, handles, SHUTDOWN_TIMEOUT_S)
             self._target.stop(instance)
             gone = end.result()
         if victim.pid not in gone or self._target.lifetime(instance) is not None:

@@ -50,7 +50,7 @@ class RollingRestart(PodFault):
     def _delete_each(self, victims: list[Victim], departures: Departures) -> None:
         """Delete the pods as an operator does: the leader last, and each when all servers are back in service."""
         instances = {each.name: each for each in self._target.instances(victims[0].place["component"])}
-        component = components.of(self._target, victims[0].place["component"])
+        component = components.for_target(self._target, victims[0].place["component"])
 
         def is_leader(victim: Victim) -> bool:
             return component.role(instances[victim.instance]) == component.leading

@@ -21,7 +21,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
 from chaosblink.system import processes
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 
 READY_S = 20.0
 """Under load, every store writes to its disk many times within this time."""
@@ -47,7 +47,7 @@ class Sidecar:
         command = [*entering, *detaching, *python, file, *arguments]
         with subprocess.Popen(
             list(map(str, command)),
-            env=minimal(),
+            env=server_environment(),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -75,7 +75,7 @@ class Sidecar:
                 command = Path(f"/proc/{pid}/cmdline").read_bytes()
                 if all(marker.encode() in command for marker in markers):
                     pids.append(pid)
-        return processes.living(pids)
+        return processes.start_ticks_of_living(pids)
 
     def namespace(self, instance: Instance) -> int:
         """Return the inode of an instance's network namespace."""
@@ -83,10 +83,10 @@ class Sidecar:
 
     def stop(self, instance: Instance) -> None:
         """End it, by force if necessary; no error if it does not run."""
-        with processes.held(self.running(instance)) as handles:
+        with processes.open_pidfds(self.running(instance)) as handles:
             for number in (signal.SIGTERM, signal.SIGKILL):
-                processes.send(handles, number)
-                processes.ends(handles, ENDS_S)
+                processes.signal_pidfds(handles, number)
+                processes.wait_for_ends(handles, ENDS_S)
 
     def _network(self, instance: Instance) -> Path:
         """Return a server's network namespace; FaultError if that is the machine's, which has other programs too."""

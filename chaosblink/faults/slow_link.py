@@ -124,7 +124,7 @@ def check_answers_late(target: Target, instance: Instance, ms: int) -> None:
 
     if not instance.port or _took_ms(connect) >= ms:
         return
-    component = components.of(target, instance.component)
+    component = components.for_target(target, instance.component)
     took = _took_ms(partial(component.role, instance))
     if took < ms:
         why = "they seem to come from its own machine, as through a tunnel that ends there"

@@ -37,7 +37,7 @@ def recovery_notes(instance: str, states: Iterable[str]) -> list[str]:
 
 def product_functions(component: str) -> str:
     """Return the shell functions of a component's product; empty if the defaults suit it."""
-    return components.KNOWN[component].disk.script if component in components.KNOWN else ""
+    return components.SERVER_CLASSES[component].disk.script if component in components.SERVER_CLASSES else ""
 
 
 def disk_functions(component: str) -> str:

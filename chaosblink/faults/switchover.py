@@ -56,11 +56,11 @@ class Switchover(LeaderChange):
         proofs: list[dict[str, Any]] = []
         for victim in victims:
             main_process = {victim.pid: victim.processes[victim.pid]}  # with its start tick, in case the pid is reused
-            with processes.held(main_process) as handles:
+            with processes.open_pidfds(main_process) as handles:
                 if not handles:
                     raise FaultError(f"switchover: {victim.instance} ended before it was asked")
                 signalled = time.monotonic_ns()
-                processes.send(handles, signal.SIGUSR1)
+                processes.signal_pidfds(handles, signal.SIGUSR1)
             proofs.append({"instance": victim.instance, "pid": victim.pid, "signalled": signalled})
         return Effect("switchover", victims, min(proof["signalled"] for proof in proofs), {"victims": proofs})
 
@@ -79,7 +79,7 @@ class ByCommand(LeaderChange):
 
         [victim] = victims
         name = victim.place["component"]
-        component = components.of(self._target, name)
+        component = components.for_target(self._target, name)
         command = way_to_hand_over(self._target, name)
         leader = next(each for each in component.instances() if each.name == victim.instance)
         follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))

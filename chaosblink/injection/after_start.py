@@ -167,7 +167,7 @@ def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
                 code = subprocess.call(
                     words,
                     cwd=server.entry["directory"],
-                    env=environment.of_caller(),
+                    env=environment.user_command_environment(),
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=output,

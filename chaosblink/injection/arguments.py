@@ -33,7 +33,7 @@ def add_activities(module: dict[str, Any], group: str) -> None:
     """
     own = [name for name, each in module.items() if getattr(each, "__module__", None) == module["__name__"]]
     module["__all__"] = sorted(name for name in own if not name.startswith("_"))
-    for plugin in plugins.every(group).values():
+    for plugin in plugins.load_all(group).values():
         added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
         module.update(added)
         module["__all__"] = sorted([*module["__all__"], *added])
@@ -106,7 +106,7 @@ def _convert_value(annotation: Any, name: str, value: Any) -> Any:
             raise ValueError("text")
         return str(value).lower() if isinstance(value, bool) else str(value)
     if annotation is bool:
-        return scalars.switch(value)
+        return scalars.parse_boolean(value)
     if annotation in (int, float):
         return convert_number(name, value, whole=annotation is int)
     return value
@@ -118,10 +118,10 @@ def convert_number(name: str, value: Any, whole: bool) -> float:
     is_duration = last_word in ("ttl", "within", "seconds", "s", "ms")
     if is_duration:
         unit = "ms" if last_word == "ms" else "s"
-        number = scalars.whole_duration(value, unit) if whole else scalars.duration(value, unit)
+        number = scalars.parse_whole_duration(value, unit) if whole else scalars.parse_duration(value, unit)
     else:
         text = str(value).removesuffix("%") if name == "percent" else value
-        number = scalars.whole(text) if whole else scalars.number(text)
+        number = scalars.parse_whole_number(text) if whole else scalars.parse_number(text)
     if name in ABOVE_ZERO and number <= 0:
         raise ValueError("more than 0")
     if name in NOT_NEGATIVE and number < 0:

@@ -42,7 +42,7 @@ class Failover(LeaderChange):
         """Return the selected endpoint as the only victim. Its `place` has what `inject` needs, and no process."""
         [endpoint] = resolve(self._target, selector, seed)
         entry = self._target.server(endpoint).entry
-        leader = require_single_leader(components.of(self._target, endpoint.component), endpoint)
+        leader = require_single_leader(components.for_target(self._target, endpoint.component), endpoint)
         place = {"component": endpoint.component, "leader": leader, "entry": entry}
         return [Victim(instance=endpoint.name, pid=0, started=0.0, processes={}, place=place)]
 
@@ -51,9 +51,11 @@ class Failover(LeaderChange):
         [victim] = victims
         component = victim.place["component"]
         entry = victim.place["entry"]
-        within_s = scalars.whole_duration(entry.get(FAILOVER_WITHIN, DEFAULT_TIMEOUT_S))
+        within_s = scalars.parse_whole_duration(entry.get(FAILOVER_WITHIN, DEFAULT_TIMEOUT_S))
         [endpoint] = self._target.instances(component)
-        watch = _LeaderWatch(components.of(self._target, component), endpoint, old_leader=victim.place["leader"])
+        watch = _LeaderWatch(
+            components.for_target(self._target, component), endpoint, old_leader=victim.place["leader"]
+        )
         has_command = FAILOVER in entry
         if has_command:
             _run_command(shlex.split(entry[FAILOVER]), entry["directory"], watch, within_s)
@@ -62,7 +64,7 @@ class Failover(LeaderChange):
             add_event("mark", {"text": request, TO_USER: True})  # the run prints this at once
             with suppress(Timeout):  # `evidence` decides what a timeout means
                 until(watch.sees_successor, within_s, "another server leads", every=POLL_S)
-        allowed_outage_s = scalars.whole_duration(self._target.parts[component].back_within)
+        allowed_outage_s = scalars.parse_whole_duration(self._target.parts[component].back_within)
         evidence = watch.evidence(within_s, allowed_outage_s)
         proof = {
             MANAGED_ENDPOINT: entry[MANAGED_ENDPOINT],
@@ -138,7 +140,7 @@ def _run_command(words: list[str], directory: str, watch: _LeaderWatch, within_s
             process = subprocess.Popen(
                 words,
                 cwd=directory,
-                env=environment.of_caller(),
+                env=environment.user_command_environment(),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=output,

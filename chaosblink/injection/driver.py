@@ -132,7 +132,7 @@ def undo_all(target: Platform, selector: str = "") -> list[str]:
         except FaultError as error:
             remains.append(str(error))
         except OSError as error:  # for example, the disk is too full to close the entry
-            remains.append(f"{entry_file.stem} may be undone, and {text_files.unwritten(entry_file, error)}")
+            remains.append(f"{entry_file.stem} may be undone, and {text_files.write_error(entry_file, error)}")
     if remains:
         raise FaultError("; ".join(remains))
     return done

@@ -24,7 +24,7 @@ import filelock
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.platforms.interface import Platform
 from chaosblink.system import processes, text_files
-from chaosblink.system.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
+from chaosblink.system.redaction import COMMAND_KEYS, REDACTION_MARK, redacted_values, without_known_secrets
 from chaosblink.system.state import write_private
 
 Status = Literal["planned", "injected", "reverted", "failed"]
@@ -65,7 +65,7 @@ class Entry:
     why: str = ""
     wall: str = ""
     injector: str = ""
-    format: int = text_files.FORMAT
+    format: int = text_files.FORMAT_VERSION
 
     def effect(self) -> Effect:
         """Return the fault as an effect that can be reverted; t0 and proof are empty if it never took effect."""
@@ -93,7 +93,7 @@ class Entry:
         pid, _, tick = self.injector.partition(" ")
         if self.left <= 0:
             return True
-        return bool(pid) and str(processes.started(int(pid))) != tick
+        return bool(pid) and str(processes.start_tick(int(pid))) != tick
 
     @property
     def left(self) -> float:
@@ -103,7 +103,7 @@ class Entry:
 
 def now() -> float:
     """Return the seconds since boot, sleep included."""
-    return processes.since_boot()
+    return processes.seconds_since_boot()
 
 
 def boot_id() -> str:
@@ -134,7 +134,7 @@ def plan(
         expires=now() + ttl,
         boot=boot_id(),
         wall=time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-        injector=f"{os.getpid()} {processes.started(os.getpid())}",
+        injector=f"{os.getpid()} {processes.start_tick(os.getpid())}",
     )
     save(entry_path(target, entry.id), entry)
     return entry
@@ -160,7 +160,7 @@ def save(entry_file: Path, entry: Entry) -> None:
     if originals and entry.open:
         _write_durably(private, json.dumps(originals))
     for key in ("why", "proof"):  # these may quote a secret too, but no undo needs their originals
-        redacted[key] = json.loads(without_known(json.dumps(content[key])))
+        redacted[key] = json.loads(without_known_secrets(json.dumps(content[key])))
     _write_durably(entry_file, json.dumps(redacted, indent=1))
     if not entry.open:
         private.unlink(missing_ok=True)
@@ -169,7 +169,7 @@ def save(entry_file: Path, entry: Entry) -> None:
 def _without_commands(place: dict[str, Any]) -> dict[str, Any]:
     """Return a victim's place without the commands of its entry in the platform file."""
     entry = place.get("entry", {})
-    commands = dict.fromkeys(entry.keys() & COMMANDS, LEFT_OUT)
+    commands = dict.fromkeys(entry.keys() & COMMAND_KEYS, REDACTION_MARK)
     return place | {"entry": redacted_values(entry) | commands} if entry else place
 
 

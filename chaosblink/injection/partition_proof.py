@@ -69,7 +69,7 @@ class PartitionProof:
         component = self._victim.instance.component
         has_peers = any(peer.instance.component == component for peer in peers)
         # Servers that have a leader replicate, so some connection between them must work.
-        if not self._routes and components.KNOWN[component].leading and has_peers:
+        if not self._routes and components.SERVER_CLASSES[component].leading and has_peers:
             why = "so nothing could show that a partition separates them"
             raise FaultError(f"no connection between {name} and its peers works before the partition, {why}")
 
@@ -163,10 +163,10 @@ class PartitionProof:
 
     def _check_served(self, instance: Instance) -> None:
         """Raise FaultError unless the victim still answers the run's clients."""
-        electors = {components.KNOWN[component].elected_by for component in self._target.parts}
+        electors = {components.SERVER_CLASSES[component].elected_by for component in self._target.parts}
         # A store, or a server that elects its leader, answers by itself. A proxy may be silent without the servers
         # behind it, so it need only accept a connection.
-        if components.KNOWN[instance.component].leading or instance.component in electors:
+        if components.SERVER_CLASSES[instance.component].leading or instance.component in electors:
             check_answers_clients(self._target, instance)
         elif not _accepts(instance, within=5):
             raise FaultError(f"the partition also cuts {instance.name} off from the run's clients")
@@ -174,7 +174,7 @@ class PartitionProof:
     def _check_cut_off(self, instance: Instance) -> None:
         """Raise FaultError if the victim still answers the run's clients."""
         # A port forwarder may accept the connection, so the server must also tell its role.
-        if _accepts(instance, within=1) and components.of(self._target, instance.component).role(instance):
+        if _accepts(instance, within=1) and components.for_target(self._target, instance.component).role(instance):
             why = "they seem to come from its own machine, as through a tunnel that ends there"
             raise FaultError(f"{instance.name} still answers the run's clients: {why}")
 

@@ -73,6 +73,8 @@ def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
     with suppress(PlatformError, OSError):
         has_accounts = isinstance(target, Target)  # an agent's platform is no `Target`
         if traits.of(fault).disk == "full" and has_accounts:
-            servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
+            servers = {
+                each: components.for_target(target, each.component) for each in target.instances() if each.name in names
+            }
             return {each.name: server.disk(partial(server.client, each)) for each, server in servers.items()}
     return {}

@@ -14,7 +14,7 @@ from chaosblink.platforms.hosts.shell import output_tail
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
-from chaosblink.system.redaction import LEFT_OUT, SHORTEST
+from chaosblink.system.redaction import MIN_SECRET_LENGTH, REDACTION_MARK
 
 _POSSIBLE_KEY = re.compile(
     r"(?=[\w+/=.-]*\d)"  # it has a digit,
@@ -48,15 +48,15 @@ def describe_last_output(server: HostedServer, target: HostsTarget) -> str:
 def redacted_tail(output: str, target: FileTarget) -> str:
     """Return the end of a program's output without the accounts' secrets, and without anything that may be a key."""
     for secret in sorted(_secrets(target), key=len, reverse=True):
-        if len(secret) >= SHORTEST:
-            output = output.replace(secret, LEFT_OUT)
-    return output_tail(_POSSIBLE_KEY.sub(LEFT_OUT, without_secrets(output)))
+        if len(secret) >= MIN_SECRET_LENGTH:
+            output = output.replace(secret, REDACTION_MARK)
+    return output_tail(_POSSIBLE_KEY.sub(REDACTION_MARK, without_secrets(output)))
 
 
 def _secrets(target: FileTarget) -> Iterable[str]:
     """Return the secrets of the user's environment and of the accounts, and each single line of them."""
     secrets = []
-    for name, value in environment.of_caller().items():
+    for name, value in environment.user_command_environment().items():
         if _SECRET_VARIABLE.search(name):
             secrets += value.split()
     with suppress(PlatformError, OSError):  # the accounts may be in the container that is down

@@ -50,7 +50,7 @@ class StagedPlan:
         """Why this cannot work on any platform; empty if it can."""
         without_shard, _, _ = self.victim.partition("@")  # as in `redis/master@2`
         name, _, role = without_shard.partition("/")
-        server_class = components.KNOWN.get(name)
+        server_class = components.SERVER_CLASSES.get(name)
         if server_class is None or not server_class.leading or role != server_class.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
         named = {self.fault} if self.then == REVERT else {self.fault, self.then}

@@ -35,7 +35,7 @@ class StageSighting:
 
 def peers_of(target: Target, leader: Instance) -> list[Instance]:
     """Return the servers that could replace a leader."""
-    in_sets = components.KNOWN[leader.component].has_sets
+    in_sets = components.SERVER_CLASSES[leader.component].has_sets
     others = [each for each in target.instances(leader.component) if each.name != leader.name]
     if in_sets:  # the servers of one set share their ordinal
         return [each for each in others if each.ordinal == leader.ordinal]
@@ -44,13 +44,13 @@ def peers_of(target: Target, leader: Instance) -> list[Instance]:
 
 def electors_of(target: Target, leader: Instance) -> list[Instance]:
     """Return the servers of another component that decide about a leader's failover; none if its peers decide."""
-    name = components.KNOWN[leader.component].elected_by
+    name = components.SERVER_CLASSES[leader.component].elected_by
     return target.instances(name) if name else []
 
 
 def wait_for_promotion(target: Target, old: Instance, within: float) -> StageSighting:
     """Wait until a peer answers as the leader, which needs no log; PlatformError if none does `within` seconds."""
-    component = components.of(target, old.component)
+    component = components.for_target(target, old.component)
 
     def leader() -> StageSighting | None:
         for each in peers_of(target, old):
@@ -67,17 +67,17 @@ def wait_for_promotion(target: Target, old: Instance, within: float) -> StageSig
 def check_successor(target: Target, selector: str) -> None:
     """Raise PlatformError if the selected leader cannot hand over, or no server could take over from it."""
     for leader in resolve(target, selector):
-        component = components.of(target, leader.component)
+        component = components.for_target(target, leader.component)
         others = peers_of(target, leader)
         if not any(map(component.healthy, others)):
             why = f"no healthy server among {', '.join(each.name for each in others)}" if others else "it is alone"
             raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
-        if name := components.KNOWN[leader.component].elected_by:
-            electors = components.of(target, name)
+        if name := components.SERVER_CLASSES[leader.component].elected_by:
+            electors = components.for_target(target, name)
             healthy_count = sum(map(electors.healthy, electors.instances()))
             has_majority = 2 * healthy_count > len(electors.instances())
             if not has_majority:
-                why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
+                why = f"a majority of the {components.SERVER_CLASSES[name].title}s must be up to promote a replica"
                 raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
         way_to_hand_over(target, leader.component)  # raises if there is no command or signal for that
 
@@ -94,5 +94,5 @@ def wait_for_successor(target: Target, selector: str, old: str, every: float = 0
 
 def wait_until_redundant(target: Target, selector: str) -> None:
     """Wait until the selected component is redundant again; Timeout after a minute."""
-    component = components.of(target, selector.partition("/")[0])
+    component = components.for_target(target, selector.partition("/")[0])
     until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)

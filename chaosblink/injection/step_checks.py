@@ -115,10 +115,12 @@ def _why_impossible(activity: str, passed: dict[str, Any]) -> str:
     if "component" in passed:
         named_components.append(passed["component"])
     for name in named_components:
-        if name not in components.KNOWN:
-            hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
+        if name not in components.SERVER_CLASSES:
+            hint = (
+                did_you_mean(name, components.SERVER_CLASSES) or f"; there are {', '.join(components.SERVER_CLASSES)}"
+            )
             return f"no component {name!r}{hint}"
-        if activity == "becomes-led" and not components.KNOWN[name].leading:
+        if activity == "becomes-led" and not components.SERVER_CLASSES[name].leading:
             return f"{name} has no leader"
     return _why_no_victim(activity, passed.get("victim", ""))
 
@@ -129,7 +131,7 @@ def _why_no_victim(activity: str, victim: str) -> str:
     A component with sets is sharded, and each set has its own leader. `leading` is the name of the leader's role.
     """
     parts = selectors.PATTERN.fullmatch(victim)
-    if not parts or not (server_class := components.KNOWN.get(parts["component"])):
+    if not parts or not (server_class := components.SERVER_CLASSES.get(parts["component"])):
         return ""
     if parts["set"] and not server_class.has_sets:
         return f"{victim}: {server_class.name} has no sets"
@@ -140,6 +142,8 @@ def _why_no_victim(activity: str, victim: str) -> str:
     if selects_leader and int(parts["count"] or 1) > 1 and has_one_leader:
         return f"{victim}: there is only one {server_class.leading}"
     if activity == "switchover" and not selects_leader:
-        leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
+        leaders = ", ".join(
+            f"{name}/{each.leading}" for name, each in components.SERVER_CLASSES.items() if each.leading
+        )
         return f"{victim} cannot hand over; choose from {leaders}"
     return ""

@@ -41,7 +41,7 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
     if why := faults.refusal("kill", target):
         raise FaultError(why)
     leader, *other_matches = resolve(target, selector)
-    component = components.of(target, leader.component)
+    component = components.for_target(target, leader.component)
     followers = peers_of(target, leader)
     if other_matches or not followers or component.role(leader) != component.leading:
         raise FaultError(f"lag needs one leader that has followers, and {selector} is none")

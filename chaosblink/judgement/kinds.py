@@ -119,7 +119,7 @@ def _labels(text: str, file: Path) -> Labels:
     # Try the whole file, then only the two lines that hold the labels, and then each line of tags alone.
     for part in (text, both_lines, *tags_lines):
         try:
-            content = json.loads(part) if file.suffix == ".json" else yaml_files.parsed(part, file)
+            content = json.loads(part) if file.suffix == ".json" else yaml_files.parse_yaml(part, file)
         except ValueError:
             continue
         if isinstance(content, dict) and isinstance(content.get("tags"), list):

@@ -28,8 +28,8 @@ from chaosblink.recording import stored_promises
 from chaosblink.recording.files import PROMISES
 from chaosblink.recording.run_facts import is_cluster
 from chaosblink.system import plugins, text_files, yaml_files
-from chaosblink.system.locations import EXPERIMENTS
-from chaosblink.system.schemas import Schema, did_you_mean, problems
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
+from chaosblink.system.schemas import Schema, did_you_mean, schema_problems
 
 OF_ENGINE_ONLY = ("name", "applies_to", "needs", "for_each")
 """The keys of the engine's entries that say where a promise applies, and are not part of it."""
@@ -166,8 +166,10 @@ def load(path: Path | None = None) -> list[Promise]:
 
     PromiseError if one names an unknown experiment or applies to none.
     """
-    files = [path] if path else [each.PROMISES for each in plugins.every("promises").values()]
-    return [promise for file in files for promise in _promises(entries(file), file, kinds.labels_in(EXPERIMENTS))]
+    files = [path] if path else [each.PROMISES for each in plugins.load_all("promises").values()]
+    return [
+        promise for file in files for promise in _promises(entries(file), file, kinds.labels_in(EXPERIMENTS_FOLDER))
+    ]
 
 
 def read(path: Path) -> list[Promise]:
@@ -185,7 +187,7 @@ def _promises(written: list[dict[str, Any]], path: Path, known: Mapping[str, kin
     """
     labels = known or {}
     if known is None and any("applies_to" in entry for entry in written):
-        labels = kinds.labels_in(EXPERIMENTS)
+        labels = kinds.labels_in(EXPERIMENTS_FOLDER)
 
     for_every_experiment = []
     for entry in written:
@@ -215,7 +217,7 @@ def entries(path: Path) -> list[dict[str, Any]]:
     """Return the entries of a file with all their keys; PromiseError for an invalid one."""
     text = text_files.read_text(path)
     if text not in _CHECKED:
-        _CHECKED[text] = _checked(yaml_files.parsed(text, path), path)
+        _CHECKED[text] = _checked(yaml_files.parse_yaml(text, path), path)
     return deepcopy(_CHECKED[text])
 
 
@@ -295,7 +297,7 @@ def _defaults(entry: dict[str, Any], sources: Any) -> dict[str, Any]:
 
 def _problems(entry: Any) -> Iterator[str]:
     """Yield what is wrong with an entry. The caller must stop at the first, because later tests rely on the schema."""
-    yield from problems(entry, ENTRY)
+    yield from schema_problems(entry, ENTRY)
     if not {"applies_to", "experiments"} & {*entry}:
         yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"
     name = entry["checker"]

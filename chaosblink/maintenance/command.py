@@ -28,7 +28,7 @@ from chaosblink.maintenance import mailbox
 from chaosblink.maintenance.output import LineFilter, Transcript
 from chaosblink.maintenance.pseudo_terminal import PseudoTerminal
 from chaosblink.system import environment
-from chaosblink.system.holder import HOLDER
+from chaosblink.system.holder import HOLDER_VARIABLE
 from chaosblink.waiting import until
 
 LAST_OUTPUT_S = 1.0
@@ -51,7 +51,7 @@ def check_can_start(words: Sequence[str]) -> None:
     """Raise PlatformError for a command that cannot start, before any server is touched."""
     if not words:
         raise PlatformError("name the command to watch, as in: chaosblink watch --platform FILE -- ./upgrade.sh")
-    if not shutil.which(words[0], path=environment.CALLERS.get("PATH", os.defpath)):
+    if not shutil.which(words[0], path=environment.CALLERS_ENVIRONMENT.get("PATH", os.defpath)):
         if re.search(r"[\s=]", words[0]):
             raise PlatformError("the command is not run by a shell: give its words separately, or use sh -c '...'")
         raise PlatformError(f"{words[0]!r} is not an executable program: check its path and its mode")
@@ -123,7 +123,9 @@ class MaintenanceCommand:
     def _run(self) -> tuple[str, int]:
         """Run the command, and return how it failed and when it ended."""
         # With HOLDER, the command may use our own commands, such as `switchover`, on the platform that the run holds.
-        variables = environment.CALLERS | {name: os.environ[name] for name in (HOLDER,) if name in os.environ}
+        variables = environment.CALLERS_ENVIRONMENT | {
+            name: os.environ[name] for name in (HOLDER_VARIABLE,) if name in os.environ
+        }
         with ExitStack() as until_ended, ExitStack() as copies:
             try:
                 process, taps = self._start(variables, until_ended, copies)
@@ -203,7 +205,7 @@ def _start_tee(stream: int, terminal: PseudoTerminal | None, until_started: Exit
         stdout=stream,
         stderr=subprocess.DEVNULL,
         pass_fds=[copy_inlet],
-        env=environment.minimal(),
+        env=environment.server_environment(),
         start_new_session=True,  # after Ctrl-C, the command may still have something to say
     )
     threading.Thread(target=tee.wait, daemon=True).start()

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.system.environment import MAILBOX
+from chaosblink.system.environment import MAILBOX_VARIABLE
 from chaosblink.waiting import repeating_in_background
 
 READY, CLOSED, MESSAGES = "ready", "closed", "messages.jsonl"
@@ -43,7 +43,7 @@ Execute = Callable[[list[str], bytes], str | None]
 
 def current_folder() -> Path | None:
     """Return the mailbox of this run; None if it has none."""
-    if folder := os.environ.get(MAILBOX):
+    if folder := os.environ.get(MAILBOX_VARIABLE):
         return Path(folder)
     return IN_POD if names.in_pod() else None
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from chaosblink.maintenance import mailbox
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
-from chaosblink.system.redaction import LEFT_OUT, NAMED, SHORTEST
+from chaosblink.system.redaction import MIN_SECRET_LENGTH, REDACTION_MARK, SECRET_VARIABLE_PATTERN
 
 MAX_LINE_BYTES = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""
@@ -51,7 +51,7 @@ class LineFilter:
         """Return what may be recorded of a line. A private key becomes one placeholder."""
         if borders := _KEY_BORDER.findall(line):
             self._in_key = borders[-1] == b"BEGIN"
-            return LEFT_OUT.encode() if b"BEGIN" in borders else b""
+            return REDACTION_MARK.encode() if b"BEGIN" in borders else b""
         if self._in_key:
             return b""
         line = line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar redraws after each \r; keep its last state
@@ -80,8 +80,12 @@ class Transcript:
         self._last = deque[bytes](maxlen=LAST_LINES)
         """The latest of the skipped lines."""
         # The values of the user's environment variables whose names suggest a secret.
-        values = (value for name, value in environment.CALLERS.items() if re.search(f"(?i){NAMED}", name))
-        self._secrets = [line for value in values for line in value.splitlines() if len(line) >= SHORTEST]
+        values = (
+            value
+            for name, value in environment.CALLERS_ENVIRONMENT.items()
+            if re.search(f"(?i){SECRET_VARIABLE_PATTERN}", name)
+        )
+        self._secrets = [line for value in values for line in value.splitlines() if len(line) >= MIN_SECRET_LENGTH]
 
     def add(self, lines: list[bytes]) -> None:
         """Send lines that have just been printed."""

@@ -20,7 +20,7 @@ from typing import Any
 from chaosblink import components, probes
 from chaosblink.activities import errors_fail_activity
 from chaosblink.clients import stores, workload
-from chaosblink.components.other_servers import SERVERS, is_other
+from chaosblink.components.other_servers import SERVERS_KEY, is_other_server
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.round_timeline import TO_USER, add_event
 from chaosblink.instances import Instance, PlatformError, Services, one_line
@@ -59,7 +59,7 @@ def watch(longest_s: float, redundant_within: float) -> None:
         add_event(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
         listener = _MailboxListener(folder, _platform_secrets(target), services)
-    fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
+    fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS_KEY}/*", "victims": []}
     for event in ("injecting", "bitten"):
         add_event("fault", fault | {"event": event}, listener.since)
     with (
@@ -113,10 +113,16 @@ def _wait_until_redundant(target: Target, within: float) -> None:
 def _why_not_redundant(target: Target, unseen: list[str]) -> str:
     """Return what keeps the servers that are in sight from being redundant, and note it on the timeline."""
     if not unseen:
-        return probes.wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
-    others = [components.of(target, name) for name in target.components() if components.store_for(name) not in unseen]
+        return probes.wait_for_redundancy(SERVERS_KEY, _LOOK_EVERY_S)
+    others = [
+        components.for_target(target, name)
+        for name in target.components()
+        if components.store_served_by(name) not in unseen
+    ]
     why = "; ".join(line for each in others for line in each.troubles())
-    add_event("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
+    add_event(
+        "redundant", {"component": SERVERS_KEY, "redundant": not why, "why": why or "those in sight are in service"}
+    )
     return why
 
 
@@ -206,7 +212,7 @@ def _refresh_container_addresses(target: Target) -> None:
     """Look up the address of each container again, because the maintenance may have replaced it."""
     if isinstance(target, HostsTarget):
         for name, (kind, server) in target.servers.items():
-            if isinstance(server, Container) and not is_other(kind):
+            if isinstance(server, Container) and not is_other_server(kind):
                 with suppress(PlatformError):  # it is being replaced
                     target.relocate(name)
 
@@ -237,9 +243,9 @@ def _snapshot_server(target: Target, instance: Instance) -> dict[str, Any]:
 
 def _version(target: Target, instance: Instance) -> str:
     # A platform file's account is no administrator, so we ask a store as our clients do.
-    if isinstance(target, FileTarget) and stores.kind(instance.component):
-        spec = workload.clients(target, MAINTENANCE, target.state, [])
-        [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == instance.component]
-        return stores.of(spec, name).version(instance)
-    version = components.of(target, instance.component).version_of(instance)
+    if isinstance(target, FileTarget) and stores.store_class_of(instance.component):
+        spec = workload.client_spec(target, MAINTENANCE, target.state, [])
+        [name] = [name for name in stores.names_on_platform(spec) if name.partition("-")[0] == instance.component]
+        return stores.store_named(spec, name).version(instance)
+    version = components.for_target(target, instance.component).version_of(instance)
     return version.removesuffix("not told")  # the placeholder for a server that reports none

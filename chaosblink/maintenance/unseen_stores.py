@@ -18,9 +18,9 @@ from dataclasses import asdict, replace
 
 from chaosblink import components
 from chaosblink.clients import stores, workload
-from chaosblink.clients.connections import UNTRUSTED
+from chaosblink.clients.connections import CERTIFICATE_NOT_TRUSTED
 from chaosblink.clients.stores.store import LockedOut, Store
-from chaosblink.components.advice import WRONG_ACCOUNT
+from chaosblink.components.advice import WRONG_ACCOUNT_REMEDY
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Server
 from chaosblink.discovery.members import compare_members, discovery_of
@@ -46,8 +46,8 @@ def find_unseen_stores(target: Target) -> dict[str, Unseen]:
     def admitted() -> bool:
         nonlocal by_store
         assert isinstance(target, FileTarget)
-        spec = workload.clients(target, MAINTENANCE, target.state, [])
-        all_stores = [stores.of(spec, name) for name in stores.written_to(spec)]
+        spec = workload.client_spec(target, MAINTENANCE, target.state, [])
+        all_stores = [stores.store_named(spec, name) for name in stores.names_on_platform(spec)]
         by_store = {store.server.name: unseen for store in all_stores if (unseen := _why_unseen(target, store))}
         is_locked_out = any("errors" in unseen for unseen in by_store.values())
         return not is_locked_out
@@ -72,8 +72,8 @@ def _why_unseen(target: FileTarget, store: Store) -> Unseen | None:
     except Exception as error:  # client libraries raise their own types; the clients record any outage
         errors = str(error)
     # Ask the store's servers, and those that belong to it, such as its pooler.
-    kinds = [kind for kind in store.spec.services if components.store_for(kind) == store.server.name]
-    groups = [components.of(target, kind) for kind in kinds]
+    kinds = [kind for kind in store.spec.services if components.store_served_by(kind) == store.server.name]
+    groups = [components.for_target(target, kind) for kind in kinds]
     answers_by_group = {servers: servers.answers() for servers in groups}
     for answers in answers_by_group.values():
         errors += "".join(f"\n{answer.trouble}" for answer in answers.values())
@@ -87,7 +87,9 @@ def _why_unseen(target: FileTarget, store: Store) -> Unseen | None:
 
 def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
     """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
-    wrong_password = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
+    wrong_password = [
+        pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT_REMEDY
+    ]
     if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong_password):
         step = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
         return {
@@ -99,7 +101,7 @@ def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
         step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
             "why": f"ca.crt no longer fits the certificates of {store.server.title}; {step}",
-            "errors": [UNTRUSTED],
+            "errors": [CERTIFICATE_NOT_TRUSTED],
         }
     return None
 
@@ -134,9 +136,9 @@ def unlisted_member_warnings(target: Target, unseen: Collection[str]) -> Iterato
         return
     for kind, entry in target.parts.items():
         can_list_members = discovery_of(kind) and entry.place != MANAGED_ENDPOINT
-        if not can_list_members or components.store_for(kind) in unseen:
+        if not can_list_members or components.store_served_by(kind) in unseen:
             continue
-        servers = components.of(target, kind)
+        servers = components.for_target(target, kind)
         working = [one for one, answer in servers.answers().items() if not answer.trouble]
         new, unmatched = compare_members(servers, working)
         # A working server that matches no member is one of the new ones, under a name that the file does not use.

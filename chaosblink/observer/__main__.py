@@ -17,15 +17,15 @@ from typing import Any
 
 import uvloop
 
-from chaosblink.clients.address_book import follow
+from chaosblink.clients.address_book import follow_address_book
 from chaosblink.clients.prober import Recorder
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, read_observer_spec
-from chaosblink.observer.watches import Watches
+from chaosblink.observer.watches import RolePollers
 from chaosblink.system import plugins
-from chaosblink.system.child_process import quieten, take_precedence, watch
+from chaosblink.system.child_process import raise_priority, silence_tls_aborts, watch_for_stop
 
 FLUSH_S = 0.2
 SPEED_EVERY_S = 0.25
@@ -37,15 +37,15 @@ _AGENTS_EVERY = 4
 async def run(spec: ObserverSpec) -> None:
     """Poll and sample until the process is told to stop."""
     stopping = asyncio.Event()
-    quieten(asyncio.get_running_loop())
+    silence_tls_aborts(asyncio.get_running_loop())
     recorder = Recorder(Path(spec.folder), [])
-    watches = Watches(spec, recorder)
+    watches = RolePollers(spec, recorder)
     jobs = [
-        watch(stopping),  # sets `stopping` at a signal, or when the parent is gone
+        watch_for_stop(stopping),  # sets `stopping` at a signal, or when the parent is gone
         _flush_and_report_own_cpu(recorder),
         _sample_cpu(spec, recorder),
         watches.run(),
-        follow(spec.book, watches.update),  # a server may come back at another address
+        follow_address_book(spec.book, watches.update),  # a server may come back at another address
     ]
     if spec.shares_cores:  # otherwise this machine says nothing about that of the servers
         jobs.append(_sample_speed(recorder))
@@ -64,7 +64,7 @@ async def run(spec: ObserverSpec) -> None:
 async def _sample_speed(recorder: Recorder) -> None:
     idle = machine.IdleSampler()
     while True:
-        event = machine.sample()
+        event = machine.run_benchmark()
         event.data["idle"] = idle.sample()
         recorder.event(event)
         await asyncio.sleep(SPEED_EVERY_S)
@@ -81,7 +81,7 @@ async def _sample_cpu(spec: ObserverSpec, recorder: Recorder) -> None:
 
 
 async def _sample_local_processes(spec: ObserverSpec, recorder: Recorder) -> None:
-    samplers = [sampler_class(spec) for sampler_class in plugins.every("samplers").values()]
+    samplers = [sampler_class(spec) for sampler_class in plugins.load_all("samplers").values()]
     while True:
         events = [event for sampler in samplers for event in sampler.sample()]
         for event in events:
@@ -126,11 +126,11 @@ def main() -> int:
         return 2
     try:
         spec = read_observer_spec(Path(sys.argv[1]))
-        Watches(spec, Recorder(Path(spec.folder), []))  # only to see that the secrets can be read
+        RolePollers(spec, Recorder(Path(spec.folder), []))  # only to see that the secrets can be read
     except (OSError, ValueError, TypeError, KeyError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
-    take_precedence()  # over the servers, so that our own delays do not look like theirs
+    raise_priority()  # over the servers, so that our own delays do not look like theirs
     uvloop.run(run(spec))
     return 0
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
-from chaosblink.observer.processes import TICK_S
+from chaosblink.observer.processes import CLOCK_TICK_S
 from chaosblink.system.limits import control_groups
 
 PRESSURE = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
@@ -24,7 +24,7 @@ RECORDS = [{"id": number, "name": str(number), "values": [number, number * 1.5, 
 """Written and read as JSON to measure the machine's speed: about 1 ms of work. Like a server's work, it takes up to 1.6
 times as long while another virtual machine uses the same physical core; compression, for example, hardly slows down."""
 STAT = Path("/proc/stat")
-STEAL = 7
+STEAL_FIELD = 7
 """The field of /proc/stat with the time that a hypervisor has taken."""
 _IDLE, _IOWAIT = 3, 4
 
@@ -39,7 +39,7 @@ class _Counters(NamedTuple):
     all_periods: int
 
 
-def sample() -> Event:
+def run_benchmark() -> Event:
     """Run the benchmark, and return an event with its CPU time.
 
     Waits for a CPU are left out, because the platform's own load must not pass for a slow machine.
@@ -54,7 +54,7 @@ def sample() -> Event:
     return Event(time.monotonic_ns(), MACHINE_EVENT, {"work_us": round(work_ns / 1e3)})
 
 
-def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
+def measure_slowness(other_samples: Callable[[], list[Event]] = list) -> float:
     """Measure for two seconds how many times slower this machine is than the one on which our limits were set.
 
     `other_samples` returns the CPU use of other programs, which adds to the slowness. By default there is none.
@@ -69,11 +69,11 @@ def _samples(other_samples: Callable[[], list[Event]]) -> list[Event]:
     events = other_samples()
     for _ in range(21):
         time.sleep(0.1)
-        events += [sample(), *other_samples()]
+        events += [run_benchmark(), *other_samples()]
     return events
 
 
-def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
+def cpu_pressure_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
     """Return for how long at least one task has waited for a CPU; None without pressure stall information."""
     for place in places:
         with suppress(OSError, ValueError):  # the file exists but is unreadable if the kernel was started without it
@@ -105,7 +105,7 @@ class IdleSampler:
         cores = [line.split() for line in STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
         if len(cores) > len(self._cores):  # otherwise keep all: a container may list only its own, with other numbers
             cores = [row for row in cores if row[0] in self._cores]
-        ticks_by_field = [sum(int(row[1 + field]) for row in cores) for field in range(STEAL + 1)]
+        ticks_by_field = [sum(int(row[1 + field]) for row in cores) for field in range(STEAL_FIELD + 1)]
         groups = [dict(line.split() for line in file.read_text().splitlines()) for file in self._cgroup_stats]
         return _Counters(
             idle_ticks=ticks_by_field[_IDLE] + ticks_by_field[_IOWAIT],
@@ -127,21 +127,21 @@ class StealSampler:
     def sample(self) -> list[Event]:
         """Return one `stolen` event, none the first time."""
         now_ns = time.monotonic_ns()
-        stolen_s = busy_s(STEAL)
+        stolen_s = cpu_seconds_since_boot(STEAL_FIELD)
         before = self._before
         self._before = (now_ns, stolen_s)
         if not before:
             return []
         before_ns, stolen_s_before = before
-        return [Event(now_ns, STOLEN_CPU_EVENT, share(stolen_s - stolen_s_before, now_ns - before_ns))]
+        return [Event(now_ns, STOLEN_CPU_EVENT, cpu_usage(stolen_s - stolen_s_before, now_ns - before_ns))]
 
 
-def share(used_s: float, within_ns: int) -> dict[str, float]:
+def cpu_usage(used_s: float, within_ns: int) -> dict[str, float]:
     """Return CPU time in percent of one core, and the number of cores."""
     return {"percent": round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1), "cores": os.cpu_count() or 1}
 
 
-def busy_s(*counted: int) -> float:
+def cpu_seconds_since_boot(*counted: int) -> float:
     """Return the CPU seconds of all processors since boot, in these fields of /proc/stat's first line."""
     fields = STAT.read_text().partition("\n")[0].split()[1:]
-    return sum(int(fields[number]) for number in counted) * TICK_S
+    return sum(int(fields[number]) for number in counted) * CLOCK_TICK_S

@@ -10,8 +10,8 @@ import os
 import time
 from dataclasses import dataclass
 
-TICK_S = 1 / os.sysconf("SC_CLK_TCK")
-PAGE = os.sysconf("SC_PAGE_SIZE")
+CLOCK_TICK_S = 1 / os.sysconf("SC_CLK_TCK")
+PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
 PF_KTHREAD = 0x00200000
 
 
@@ -75,7 +75,7 @@ def _process(pid: int) -> Process:
         pid,
         parent=int(fields[1]),
         started=int(fields[19]),
-        cpu_s=cpu_ticks * TICK_S,
-        rss=int(fields[21]) * PAGE,
+        cpu_s=cpu_ticks * CLOCK_TICK_S,
+        rss=int(fields[21]) * PAGE_BYTES,
         kernel=bool(flags & PF_KTHREAD),
     )

@@ -11,14 +11,14 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaosblink.clients.spec import read_services, secret
-from chaosblink.components.entry import CA
+from chaosblink.clients.spec import read_secret_file, read_services
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.components.server import Known
 from chaosblink.instances import Instance, Services
 
 
 @dataclass(frozen=True, slots=True)
-class Processes:
+class ProcessLocation:
     """Where the processes of an instance are found; give one of the two, neither means no CPU samples.
 
     `netns`: a mounted network namespace (`/run/netns/<name>`): every process in it belongs to the instance.
@@ -55,7 +55,7 @@ class ObserverSpec:
     folder: str
     focus: list[str]
     instances: list[Instance]
-    processes: dict[str, Processes] = field(default_factory=dict)
+    processes: dict[str, ProcessLocation] = field(default_factory=dict)
     ca_file: str = ""
     focus_hz: float = 20.0
     others_hz: float = 2.0
@@ -83,14 +83,14 @@ class ObserverSpec:
         """The credentials and addresses that the questions need, read on demand."""
         return Known(
             ca_file=lambda: self.ca_file,
-            secret=lambda name: secret(self.file(name)),
+            secret=lambda name: read_secret_file(self.file(name)),
             instances=lambda component: (instance for instance in self.instances if instance.component == component),
             services=self.services,
         )
 
     def file(self, name: str) -> str:
         """Return the path of the CA's certificate or of a secret, empty if there is none."""
-        if name == CA:
+        if name == CA_CERT_KEY:
             return self.ca_file
         in_folder = Path(self.secrets, name)
         return self.files.get(name) or (str(in_folder) if self.secrets and in_folder.is_file() else "")
@@ -105,7 +105,7 @@ def read_observer_spec(path: Path) -> ObserverSpec:
     """Read a spec from its file; TypeError or KeyError names a field that is unknown or missing."""
     content: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     content["instances"] = [Instance(**item) for item in content["instances"]]
-    content["processes"] = {name: Processes(**item) for name, item in content.get("processes", {}).items()}
+    content["processes"] = {name: ProcessLocation(**item) for name, item in content.get("processes", {}).items()}
     if content.get("agents"):
         content["agents"] = AgentCpu(**content["agents"])
     content["services"] = read_services(content)

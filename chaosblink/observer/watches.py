@@ -12,9 +12,9 @@ import time
 from typing import Protocol
 
 from chaosblink.clients.address_book import update_instances
-from chaosblink.components import KNOWN, Server
+from chaosblink.components import SERVER_CLASSES, Server
 from chaosblink.components.asking import reply_or_error
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.components.server import Answer, Known
 from chaosblink.history import Event
 from chaosblink.instances import Instance
@@ -31,7 +31,7 @@ class Listener(Protocol):
         """Receive a change, or the repetition of an old value."""
 
 
-class Watch:
+class RolePoller:
     """One instance, asked over one connection."""
 
     def __init__(
@@ -120,8 +120,8 @@ LOOK_EVERY_S = 1.0
 _BACKGROUND_HZ = 0.125
 
 
-class Watches:
-    """A task with a `Watch` for each instance that can be asked. The components under fault are asked more often."""
+class RolePollers:
+    """A task with a `RolePoller` for each instance that can be asked. Components under fault are asked more often."""
 
     def __init__(self, spec: ObserverSpec, recorder: Listener) -> None:
         """OSError when a file the spec names cannot be read."""
@@ -157,7 +157,7 @@ class Watches:
                 task.cancel()
             await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
-    def _watch(self, instance: Instance) -> Watch:
+    def _watch(self, instance: Instance) -> RolePoller:
         spec = self._spec
         if instance.component in spec.focus:
             hz = spec.focus_hz
@@ -165,14 +165,16 @@ class Watches:
             hz = _BACKGROUND_HZ
         else:
             hz = spec.others_hz
-        return Watch(instance, KNOWN[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
+        return RolePoller(
+            instance, SERVER_CLASSES[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3
+        )
 
 
 def _can_ask(spec: ObserverSpec, instance: Instance) -> bool:
     """Return whether we know an instance's protocol, and have the account or the files that its question needs."""
-    if is_other(instance.component):  # the user's own proxies and applications
+    if is_other_server(instance.component):  # the user's own proxies and applications
         return False
-    server_class = KNOWN.get(instance.component)
+    server_class = SERVER_CLASSES.get(instance.component)
     if server_class is None:
         return False
     return instance.component in spec.services or all(spec.file(name) for name in server_class.question.needs)

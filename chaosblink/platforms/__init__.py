@@ -13,7 +13,7 @@ from chaosblink.components.target import Target
 from chaosblink.instances import Instance, Lifetime, PlatformError, server_name_at
 from chaosblink.platforms.interface import CONTEXT_VARIABLE, DEFAULT_NAME, TARGET_VARIABLE
 from chaosblink.system import plugins
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -44,7 +44,7 @@ def open_target(name: str | None = None) -> Target:
     The place is an entry point of `chaosblink.places`: `file` while a platform file is in use, else the one that TARGET
     names. It raises PlatformError if the platform does not exist, cannot be reached or does not allow chaos.
     """
-    uses_platform_file = bool(os.environ.get(DESCRIPTION))
+    uses_platform_file = bool(os.environ.get(PLATFORM_FILE_VARIABLE))
     place = "file" if uses_platform_file else os.environ.get(TARGET_VARIABLE, "local")
     if place not in plugins.installed("places"):
         raise PlatformError(NAME_A_FILE)

@@ -14,12 +14,12 @@ from pathlib import Path
 
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import SUMMARY_FILE
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 
 
 def open_file(name: str) -> Target:
     """Return the target for the file's pods, or for its containers, machines and processes."""
-    file = Path(os.environ[DESCRIPTION])
+    file = Path(os.environ[PLATFORM_FILE_VARIABLE])
     is_in_cluster = file.name != SUMMARY_FILE
     if is_in_cluster:
         from chaosblink.platforms.kubernetes.described import open_cluster

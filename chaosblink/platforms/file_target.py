@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE
 from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import Target, logs
@@ -30,9 +30,9 @@ from chaosblink.system.state import write_private
 
 SUMMARY_FILE = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
-_SECRET_NAME = re.compile(rf"{redaction.NAMED}|_input")
+_SECRET_NAME = re.compile(rf"{redaction.SECRET_VARIABLE_PATTERN}|_input")
 """Matches the names of an account's secrets."""
-_MAY_HOLD_SECRETS = (*redaction.COMMANDS, "url", "body", READ_BACK_KEY, path_keys.LOGIN)
+_MAY_HOLD_SECRETS = (*redaction.COMMAND_KEYS, "url", "body", READ_BACK_KEY, path_keys.LOGIN)
 """The settings of a service that are free text, and that are read with `Service.value`."""
 
 
@@ -40,7 +40,7 @@ class FileTarget(Target):
     """The servers of a platform file. Only a run's first process looks up their services."""
 
     parts: Parts
-    component_classes = components.KNOWN
+    component_classes = components.SERVER_CLASSES
     """The installed classes, and those for the file's `servers`."""
     _private: Path
     """The folder for the files with secrets."""
@@ -107,7 +107,7 @@ class FileTarget(Target):
         """Return the services from the JSON of `look_up_services`, and set the variables that their clients need."""
         services = {name: Service(**service) for name, service in looked_up.items()}
         # These variables change how clients verify TLS, and may be left from a platform that was opened before.
-        for variable in (BY_ADDRESS, UNVERIFIED):
+        for variable in (BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE):
             os.environ.pop(variable, None)
         os.environ.update(platform_file.client_environment(services))
         _remember_secrets(services)
@@ -120,4 +120,4 @@ def _remember_secrets(services: Services) -> None:
         for name in filter(_SECRET_NAME.search, service.files):
             with suppress(OSError):  # the run has ended, and removed its accounts
                 for line in service.value(name).splitlines():
-                    redaction.remember(line)
+                    redaction.remember_secret(line)

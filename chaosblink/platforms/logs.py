@@ -17,7 +17,7 @@ from typing import Any
 from chaosblink.instances import Services
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.redaction import LEFT_OUT
+from chaosblink.system.redaction import REDACTION_MARK
 
 MAX_FETCHED_BYTES = 8_000_000
 """The most bytes that are fetched of one server's log for one execution of an experiment."""
@@ -96,12 +96,12 @@ def _lines_without_data(log: str) -> Iterator[str]:
 
 
 def _without_quotation(message: str) -> str:
-    return _DATA_FOLLOWS.sub(rf"\1{LEFT_OUT}", message)
+    return _DATA_FOLLOWS.sub(rf"\1{REDACTION_MARK}", message)
 
 
 def _without_data(message: str) -> str:
     """Return a database's message without the statement or the values that it quotes."""
-    return _QUOTED.sub(lambda found: found["name"] or LEFT_OUT, _without_quotation(message))
+    return _QUOTED.sub(lambda found: found["name"] or REDACTION_MARK, _without_quotation(message))
 
 
 def _csv_as_line(record: str, lines: Iterator[str]) -> str:
@@ -111,7 +111,7 @@ def _csv_as_line(record: str, lines: Iterator[str]) -> str:
     with suppress(csv.Error, IndexError):
         fields = next(csv.reader(io.StringIO(record, newline="")))
         return f"{fields[0]} {fields[_CSV_LEVEL]}:  {fields[_CSV_MESSAGE]}"
-    return LEFT_OUT
+    return REDACTION_MARK
 
 
 def _json_without_data(line: str) -> str | None:

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from chaosblink.system.locations import MOUNTED
-from chaosblink.system.redaction import redacted, ways_to_write
+from chaosblink.system.locations import POD_MOUNTS_FOLDER
+from chaosblink.system.redaction import encoded_forms, redacted
 from chaosblink.system.state import state_root
 
 
@@ -20,10 +20,10 @@ def without_secrets(text: str, known: Iterable[str] = ()) -> str:
 def _secrets() -> Iterator[bytes]:
     """Yield every secret of a platform that this process may have read, in all its encodings."""
     # The secrets are mounted in our pod in a cluster, and are otherwise in each platform's state folder.
-    for folder in (MOUNTED / "secrets", *state_root().glob("*/secrets")):
+    for folder in (POD_MOUNTS_FOLDER / "secrets", *state_root().glob("*/secrets")):
         with contextlib.suppress(OSError, ValueError):  # another user's, or half written
             for file in filter(Path.is_file, folder.iterdir()):
-                yield from (writing for secret in _secrets_in(file) for writing in ways_to_write(secret))
+                yield from (writing for secret in _secrets_in(file) for writing in encoded_forms(secret))
 
 
 def _secrets_in(file: Path) -> set[bytes]:

@@ -47,7 +47,7 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     parts = PATTERN.fullmatch(selector)
     if parts is None:
         return _resolve_names(target, selector)
-    component = components.of(target, parts["component"])
+    component = components.for_target(target, parts["component"])
     candidates = _instances_of_set(selector, component, parts["set"])
     if parts["role"] in ("*", "any", "nearest"):
         if parts["role"] == "nearest":
@@ -61,7 +61,7 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     if not matching:
         seen = ", ".join(f"{name} {role or '(no answer)'}" for name, role in roles.items())
         raise SelectorError(f"{selector} matches nothing now ({seen}): a fault needs a target")
-    if parts["role"] in components.LEADING:
+    if parts["role"] in components.LEADER_ROLES:
         _check_one_leader_per_set(selector, matching)
     if parts["role"] == "*":
         return matching
@@ -80,8 +80,8 @@ def why_invalid(selector: str) -> str:
     if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
         examples = "like vault/leader, redis/master@2 or vault/=vault-0"
         return f"{selector!r} is not a selector; write component/role or component/=name, {examples}"
-    if not (server_class := components.KNOWN.get(parts["component"])):
-        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
+    if not (server_class := components.SERVER_CLASSES.get(parts["component"])):
+        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.SERVER_CLASSES)}"
     roles = (*server_class.working, "any", "nearest", "*")
     is_by_name = parts.re is _BY_NAME
     # Servers that do not work may report `sealed` or `waiting`. Those can be selected, but are not suggested.
@@ -105,8 +105,8 @@ def _resolve_names(target: Target, selector: str) -> list[Instance]:
 def _instances_of_set(selector: str, component: components.Server, number: str | None) -> list[Instance]:
     if number is None:
         return component.instances()
-    if not components.KNOWN[component.name].has_sets:
-        with_sets = [name for name, server_class in components.KNOWN.items() if server_class.has_sets]
+    if not components.SERVER_CLASSES[component.name].has_sets:
+        with_sets = [name for name, server_class in components.SERVER_CLASSES.items() if server_class.has_sets]
         raise SelectorError(f"{selector}: only {' and '.join(with_sets)} has sets")
     chosen = [instance for instance in component.instances() if instance.ordinal == int(number) - 1]
     if not chosen:
@@ -116,7 +116,7 @@ def _instances_of_set(selector: str, component: components.Server, number: str |
 
 def _check_one_leader_per_set(selector: str, matching: list[Instance]) -> None:
     """Refuse to break a platform with two leaders."""
-    sets = [(i.ordinal if components.KNOWN[i.component].has_sets else 0) for i in matching]
+    sets = [(i.ordinal if components.SERVER_CLASSES[i.component].has_sets else 0) for i in matching]
     if len(set(sets)) < len(sets):
         raise SelectorError(f"{selector}: {' and '.join(i.name for i in matching)} both claim it; wait until one does")
 

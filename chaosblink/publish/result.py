@@ -20,7 +20,7 @@ from typing import Any
 import click
 
 from chaosblink import __version__
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.judgement import reruns
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
@@ -65,7 +65,7 @@ def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path
         file.touch()  # fails now, and not after the run, if the file cannot be written
         file.unlink()
     except OSError as error:
-        raise text_files.unwritten(file, error) from None
+        raise text_files.write_error(file, error) from None
     context.call_on_close(write)
 
 
@@ -179,7 +179,7 @@ class _Measurements:
         """Return the leaders of the first round, which is the one in which a `during` block ran."""
         first = self._rounds[0]
         # `led` is the component whose leader is watched. A fault on any server names none, so take the only store.
-        if first.led == SERVERS and len(stores := first.stores("all")) == 1:
+        if first.led == SERVERS_KEY and len(stores := first.stores("all")) == 1:
             component = stores[0].partition("-")[0]  # `redis` for the store `redis-1`
             first = replace(first, settings=first.settings | {"led": component})
         before = peers(first).leader_at(first.hit_at)

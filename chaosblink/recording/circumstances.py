@@ -62,7 +62,7 @@ def changed(run: Path) -> Iterator[Circumstances]:
     """Yield a run's circumstances, and store them afterwards."""
     stored = read(run)
     yield stored
-    content = {"format": text_files.FORMAT} | msgspec.to_builtins(stored)
+    content = {"format": text_files.FORMAT_VERSION} | msgspec.to_builtins(stored)
     text_files.write_text(run / CIRCUMSTANCES, json.dumps(content, indent=1) + "\n")
 
 

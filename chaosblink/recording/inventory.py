@@ -132,4 +132,6 @@ def _files_behind_verdicts(run: Path) -> dict[str, int]:
 
 
 def _write(run: Path, files: dict[str, int]) -> None:
-    text_files.write_text(run / INVENTORY, json.dumps({"format": text_files.FORMAT, "files": files}, indent=1) + "\n")
+    text_files.write_text(
+        run / INVENTORY, json.dumps({"format": text_files.FORMAT_VERSION, "files": files}, indent=1) + "\n"
+    )

@@ -40,7 +40,7 @@ def record(
         with (run / OWN_TESTS).open("ab") as file:
             file.write(line + b"\n")
     except OSError as error:
-        raise text_files.unwritten(run / OWN_TESTS, error) from None
+        raise text_files.write_error(run / OWN_TESTS, error) from None
 
 
 def replace_all(run: Path, results: Iterable[Result]) -> None:

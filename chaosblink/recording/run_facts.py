@@ -93,7 +93,7 @@ def update(run: Path, changes: RunFacts) -> None:
 def _upgraded(facts: dict[str, Any]) -> RunFacts:
     """Return the content of a run.json of any release in today's shape."""
     # A plug-in that brings a platform registers it under the entry point `promises`.
-    for platform in plugins.every("promises").values():
+    for platform in plugins.load_all("promises").values():
         if hasattr(platform, "completed"):  # a plug-in may fill in facts that its earlier releases lack
             facts = platform.completed(facts)
     if "values" in facts:  # release 0.7.0 stored secrets here

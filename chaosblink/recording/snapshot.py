@@ -210,5 +210,5 @@ def read(file: Path, record: type[Stored]) -> Stored:
 
 def write(file: Path, content: Any) -> None:
     """Write a dataclass as a JSON file with a format number."""
-    stored = {"format": text_files.FORMAT} | asdict(content)
+    stored = {"format": text_files.FORMAT_VERSION} | asdict(content)
     text_files.write_text(file, json.dumps(stored, indent=1, default=str) + "\n")

@@ -62,7 +62,7 @@ class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         if self.verdict != "fail":
             raise ValueError("an unknown verdict has no figure, so it takes no `ceiling`")
         try:
-            usable = 0 <= scalars.duration(self.ceiling, "ms") < math.inf
+            usable = 0 <= scalars.parse_duration(self.ceiling, "ms") < math.inf
         except (ValueError, OverflowError):
             usable = False
         if not usable:

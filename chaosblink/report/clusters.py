@@ -23,7 +23,7 @@ from chaosblink.report.junit import write_suites
 from chaosblink.report.page import write_page
 from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, ConformanceReport, printable
 from chaosblink.system import text_files
-from chaosblink.system.terminal import aligned
+from chaosblink.system.terminal import align_columns
 
 JSON, METRICS = "conformance.json", "conformance.prom"
 _PREFIX = "chaosblink_conformance"
@@ -48,7 +48,7 @@ def withdraw(folder: Path) -> None:
         for name in (PAGE, JUNIT, JSON):
             (folder / name).unlink(missing_ok=True)
     except OSError as error:
-        raise text_files.unwritten(folder, error) from None
+        raise text_files.write_error(folder, error) from None
     text_files.write_text(metrics, kept)
 
 
@@ -88,7 +88,7 @@ class Clusters:
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
-            raise text_files.unwritten(folder, error) from None
+            raise text_files.write_error(folder, error) from None
         text_files.write_text(folder / JSON, json.dumps(self._json_content(), indent=2) + "\n")
         suites = ElementTree.Element("testsuites", name="chaosblink")
         suites.extend(each.suite(among_others=len(self.every) > 1) for each in self.every)
@@ -115,7 +115,7 @@ class Clusters:
         for each in self.every:
             verdict = click.style(each.verdict, fg=COLOURS.get(each.status, "yellow"), bold=True)
             rows.append((printable(self.name_of(each)), verdict, printable(each.answer or each.counts)))
-        return aligned(rows)
+        return align_columns(rows)
 
     def name_of(self, one: ConformanceReport) -> str:
         """Return a cluster's name, with its source if another has the same."""

@@ -109,7 +109,7 @@ def _in_full(figures: RoundFigures) -> View:
         chart_round.lanes(recorded, window, in_focus),
         *(chart_round.latency(recorded, window, path) for path in in_focus),
         offered.requests(recorded, window),
-        *(draw(recorded, window) for draw in plugins.every("charts").values()),
+        *(draw(recorded, window) for draw in plugins.load_all("charts").values()),
         chart_round.cpu(recorded, window),
         chart_round.machine(recorded, window),
     ]

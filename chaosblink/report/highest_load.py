@@ -204,7 +204,7 @@ def read(folder: Path) -> Search:
 
 def write(folder: Path, search: Search) -> Path:
     """Write the figures and the page, and return the page."""
-    content = {"format": text_files.FORMAT, "highest": search.highest, **asdict(search)}
+    content = {"format": text_files.FORMAT_VERSION, "highest": search.highest, **asdict(search)}
     text_files.write_text(folder / HIGHEST_LOAD, json.dumps(content, indent=1))
     return write_page(folder, "highest_load.html.j2", search=search, figure=_chart(search), folder_of=folder_of)
 

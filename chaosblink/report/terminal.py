@@ -25,7 +25,7 @@ from chaosblink.report.overview import view
 from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary, all_reasons, headline
 from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, title
-from chaosblink.system.environment import MAILBOX
+from chaosblink.system.environment import MAILBOX_VARIABLE
 from chaosblink.system.terminal import is_verbose
 
 _PUZZLING_MS = 5000
@@ -49,7 +49,9 @@ class Terminal:
         """`titles` by experiment: a user's own files are not among the shipped ones."""
         self._titles = titles or {}
         self._console = Console(highlight=False, width=None if sys.stdout.isatty() else UNCUT)
-        self._live = is_live(self._console) and MAILBOX not in os.environ  # the user's command needs the terminal
+        self._live = (
+            is_live(self._console) and MAILBOX_VARIABLE not in os.environ
+        )  # the user's command needs the terminal
         cut = Column(ratio=1, no_wrap=True, overflow="ellipsis")
         columns = SpinnerColumn(), TimeElapsedColumn(), TextColumn("{task.description}", markup=False, table_column=cut)
         # once a second: the measurement needs the machine

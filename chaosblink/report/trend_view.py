@@ -16,7 +16,7 @@ from chaosblink.report.comparison_view import quantity
 from chaosblink.report.conditions import moment
 from chaosblink.report.wording import View, amount
 from chaosblink.signoff.trend import Entry
-from chaosblink.system.subject import shortened
+from chaosblink.system.subject import abbreviate_commit
 
 WIDTH, HEIGHT, MARGIN = 240, 56, 5
 """The size of a chart, in SVG units."""
@@ -70,7 +70,7 @@ def trend_view(own: Snapshot, runs: Sequence[Entry]) -> View | None:
 
 
 def _tested(run: Entry) -> str:
-    return shortened(run.subject) or f"BlinkChaos {run.commit}"
+    return abbreviate_commit(run.subject) or f"BlinkChaos {run.commit}"
 
 
 def _chart(figure: Figure, points: dict[float, _Point]) -> View:

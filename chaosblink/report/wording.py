@@ -8,12 +8,12 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import Any
 
-from chaosblink.components import KNOWN, Server
+from chaosblink.components import SERVER_CLASSES, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
 from chaosblink.system import yaml_files
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 View = dict[str, Any]
 """The values that a template gets."""
@@ -32,14 +32,14 @@ _LONGEST = 300
 @cache
 def title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
-    file = kinds.files_in(EXPERIMENTS).get(experiment)
+    file = kinds.files_in(EXPERIMENTS_FOLDER).get(experiment)
     return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
 
 
 def class_of(component: str) -> type[Server]:
     """Return a component's class; the base of all, with its defaults, if it is not installed where the run is read."""
     try:
-        return KNOWN[component]
+        return SERVER_CLASSES[component]
     except (KeyError, PlatformError):
         return Server
 

@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients import locust, stores, workload
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components import KNOWN, store_for
+from chaosblink.components import SERVER_CLASSES, store_served_by
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.facts import names
@@ -39,7 +39,7 @@ from chaosblink.runs.rates import HALF_PACE, Rates, recorded_rates
 from chaosblink.runs.round_slicing import RoundSpan, copy_into_rounds, merge_into, read_json_lines
 from chaosblink.runs.service_monitor import FailedBaseline, ServiceMonitor, wait_until_no_troubles
 from chaosblink.system.child_process import ChildProcess
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from chaosblink.waiting import until
 
 STARTS_WITHIN_S = 60.0
@@ -128,7 +128,7 @@ class BackgroundClients:
             started.enter_context(self.lookout.watching_disk())
             self.book = started.enter_context(specs.updating_address_book(self._target, self._folder))
             name = "-".join((self._run.name, *self._folder.parts[-2:], "logins"))
-            spec = workload.clients(self._target, name, self._folder, [], self.book)
+            spec = workload.client_spec(self._target, name, self._folder, [], self.book)
             self.spec = replace(spec, paths=self.rates.applied(workload.login_paths(spec)))
             self.with_logins = bool(self.spec.paths)
             scratch_ledger.add_notes(self._target, self.spec)
@@ -222,14 +222,14 @@ class BackgroundClients:
         A follower whose `earlier` read is incomplete stays so, and is not waited for again.
         """
         assert self.spec is not None
-        all_stores = [stores.of(self.spec, name) for name in stores.written_to(self.spec)]
+        all_stores = [stores.store_named(self.spec, name) for name in stores.names_on_platform(self.spec)]
         readable = [store for store in all_stores if store.finds_stock_writes]
         paths = [PathSpec(f"{store.name}/applications", interval_ms=0, deadline_ms=0) for store in readable]
         behind = _followers_behind(earlier)
         servers = servers or self._target.instances()
         servers = [one for one in servers if (one.component, one.name) not in behind]
         began = time.monotonic_ns()
-        reads = read_all(replace(self.spec, paths=paths, instances=servers))
+        reads = read_all_stores(replace(self.spec, paths=paths, instances=servers))
         self._read_new_stock_writes()
         reads = [
             replace(read, at=began, ids=[each for each in read.ids if each not in self._earlier_ids]) for read in reads
@@ -269,8 +269,8 @@ class BackgroundClients:
         if rates.arriving:
             # A user's `--load` may need several processes. The default load fits into one.
             workers = int(rates.given.get("workers", 0)) if rates.load else 1
-            return locust.arriving(self._target, log, rates.arriving, workers)
-        return locust.headless(self._target, log, rates.users, rates.think_s)
+            return locust.open_loop_command(self._target, log, rates.arriving, workers)
+        return locust.closed_loop_command(self._target, log, rates.users, rates.think_s)
 
     def _start_clients(self, started: ExitStack) -> None:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
@@ -291,7 +291,7 @@ class BackgroundClients:
             until(writes, STARTS_WITHIN_S, f"{client.name} writes its first line", every=0.1)
             client.check()
 
-        watched = [self._component, store_for(self._component)]
+        watched = [self._component, store_served_by(self._component)]
         observer = specs.observer_spec(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF_PACE))
         python = [sys.executable, "-m"]
         observer_file = str(observer.write(self._folder / "observer.json"))
@@ -305,21 +305,21 @@ class BackgroundClients:
             started.callback(self._stop_logins)
             wait_for_first_line(self._logins, HISTORY)
             self._logins_before = self._interlude.end() if self._interlude else []
-        if any(stores.of(self.spec, name).stock_clients for name in stores.written_to(self.spec)):
+        if any(stores.store_named(self.spec, name).stock_clients for name in stores.names_on_platform(self.spec)):
             start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
         if self.with_logins:
             command, env = self._locust()
             start("locust", command, LOAD, env)
         if locustfile := users_locustfile():
-            command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)
+            command, env = locust.recorded_users_command(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)
 
 
 def users_locustfile() -> Path | None:
     """Return the locustfile that came with a platform file; None if there is none."""
-    if DESCRIPTION not in os.environ:  # this variable names our copy of the platform file
+    if PLATFORM_FILE_VARIABLE not in os.environ:  # this variable names our copy of the platform file
         return None
-    file = Path(os.environ[DESCRIPTION]).with_name(LOCUSTFILE)
+    file = Path(os.environ[PLATFORM_FILE_VARIABLE]).with_name(LOCUSTFILE)
     return file if file.exists() else None
 
 
@@ -328,7 +328,7 @@ def _followers_behind(reads: Iterable[FinalRead]) -> set[tuple[str, str]]:
     roles = {(read.store.partition("-")[0], read.instance): read.role for read in reads if not read.complete}
     behind = set()
     for (component, name), role in roles.items():
-        leading_role = KNOWN[component].leading if role and component in KNOWN else ""
+        leading_role = SERVER_CLASSES[component].leading if role and component in SERVER_CLASSES else ""
         if leading_role and role != leading_role:
             behind.add((component, name))
     return behind

@@ -16,7 +16,7 @@ from pathlib import Path
 from statistics import harmonic_mean
 
 from chaosblink.clients import locust, workload
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import PlatformError, Target
@@ -53,7 +53,7 @@ def measure_requests_per_s(target: Target, progress: Callable[[str], None]) -> f
     capacities = []
     with trial_clients.temporary_clients(target, progress) as spec:
         steps = {path.path: partial(_measure_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)}
-        steps |= {path.path: partial(_measure_user_requests, spec, path) for path in workload.own_paths(spec)}
+        steps |= {path.path: partial(_measure_user_requests, spec, path) for path in workload.application_paths(spec)}
         if not steps:
             raise PlatformError(rates.NOTHING_TO_LOAD)
         for name, step in steps.items():
@@ -107,8 +107,8 @@ def _is_overloaded(step: StepResult) -> bool:
 
 def _measure_logins(target: Target, folder: Path, at_once: int) -> StepResult:
     log = folder / f"users-{at_once}.jsonl"
-    command, environment = locust.headless(target, log, at_once, think_s=0)
-    command += locust.in_processes(min(at_once // _USERS_PER_PROCESS, locust.most_workers()))
+    command, environment = locust.closed_loop_command(target, log, at_once, think_s=0)
+    command += locust.worker_process_options(min(at_once // _USERS_PER_PROCESS, locust.max_workers()))
     with ChildProcess("locust", command, folder / "locust.log", environment) as load:
         try:
             load_step.wait_for_first_request(load, log, STARTS_WITHIN_S, "Locust gets an answer")
@@ -123,7 +123,7 @@ def _measure_user_requests(spec: Spec, path: PathSpec, at_once: int) -> StepResu
     async def step() -> StepResult:
         recorder = Recorder(Path(spec.folder), [path.path])
         without_pauses = PathSpec(path.path, interval_ms=1, deadline_ms=path.deadline_ms)
-        return await _ManyAtATime(without_pauses, path_of(spec, path), recorder, "capacity").sample(at_once)
+        return await _ManyAtATime(without_pauses, make_client(spec, path), recorder, "capacity").sample(at_once)
 
     return asyncio.run(step())
 

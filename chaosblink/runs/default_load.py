@@ -44,7 +44,7 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
 
     `loses_a_node` says that one of the run's experiments breaks a whole Kubernetes node.
     """
-    spec = workload.clients(target, run="rates", folder=Path(), paths=[])  # only read; no client is started
+    spec = workload.client_spec(target, run="rates", folder=Path(), paths=[])  # only read; no client is started
     hash_ms = logins_of(spec).hash_ms
     costs = {
         trial_clients.rate_name(path): PathCost(
@@ -56,7 +56,9 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         return rates.default_rates(costs, spare_cores=None, settings=target.settings)
 
     machine_slowness = measure_slowness(target)
-    platform_cores = extras.of(target).cores_under_load()  # 0 if the platform states no need for arriving people
+    platform_cores = extras.for_target(
+        target
+    ).cores_under_load()  # 0 if the platform states no need for arriving people
     node_cores = psutil.cpu_count() or 1
     real_cores = node_cores if names.in_pod() else allowed_cores()  # our pod's CPU limit does not bind the servers
     cores = real_cores / machine_slowness
@@ -80,7 +82,7 @@ def _may_share_cores_with_servers(target: Target) -> bool:
     """Return whether this machine's CPU says anything about the servers: we are in their cluster, or one runs here."""
     if names.in_pod():
         return True
-    local_processes = map(target.whereabouts, target.instances())
+    local_processes = map(target.local_process_location, target.instances())
     return any(local_processes)
 
 
@@ -122,8 +124,9 @@ def _highest_load_for(spare_cores: float) -> float:
 
 def measure_slowness(target: Target) -> float:
     """Return the machine's slowness, at least 1. Other programs add to it, but the platform's own processes do not."""
-    # The observer's samplers measure the CPU use of the platform's processes, which `machine.slowness` leaves out.
+    # The observer's samplers measure the CPU use of the platform's processes, which `machine.measure_slowness` leaves
+    # out.
     spec = specs.observer_spec(target, Path(), [])
-    sampler_classes = plugins.every("samplers").values() if spec.processes else []
+    sampler_classes = plugins.load_all("samplers").values() if spec.processes else []
     samplers = [sampler_class(spec) for sampler_class in sampler_classes]
-    return max(1.0, machine.slowness(lambda: [event for sampler in samplers for event in sampler.sample()]))
+    return max(1.0, machine.measure_slowness(lambda: [event for sampler in samplers for event in sampler.sample()]))

@@ -22,7 +22,7 @@ from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.recording import round_facts, round_folder
 from chaosblink.recording.files import LOST_IDS, LOST_WRITES, TIMELINE, WALL_EVENTS
-from chaosblink.system.redaction import without_known
+from chaosblink.system.redaction import without_known_secrets
 
 
 def ask_server_states(target: Target) -> dict[str, object]:
@@ -47,7 +47,7 @@ def _ask_component(target: Target, name: str) -> _ComponentState:
     """Ask the servers of one component, such as a database. Keep whatever was learned before an error."""
     state = _ComponentState({instance.name: "could not be asked" for instance in target.instances(name)}, [])
     with suppress(Exception):  # client libraries raise their own types
-        servers = components.of(target, name)
+        servers = components.for_target(target, name)
         answers = servers.answers()
         state.servers.update({each.name: _state_in_words(target, each, answer) for each, answer in answers.items()})
         for instance in (each for each, answer in answers.items() if answer.role):
@@ -94,7 +94,7 @@ def remove_secrets(files: Iterable[Path]) -> None:
     for file in (each for each in files if each.suffix in (".json", ".jsonl", ".log", ".csv", ".txt")):
         with suppress(OSError):
             text = file.read_bytes().decode(errors="surrogateescape")
-            if (kept := without_known(text)) != text:
+            if (kept := without_known_secrets(text)) != text:
                 file.write_bytes(kept.encode(errors="surrogateescape"))
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.judgement.checkers.slowness import Slowness
-from chaosblink.observer.machine import waited_us
+from chaosblink.observer.machine import cpu_pressure_us
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import TIMELINE
 from chaosblink.waiting import Timeout
@@ -41,12 +41,14 @@ def raising_if_cpu_saturated(go: Path) -> Iterator[None]:
     `go` is the file in the round's folder that the run creates to release the fault.
     """
     began = time.monotonic_ns()
-    waited_before_us = waited_us()  # the kernel's total of the time that tasks waited for a CPU; None if it has none
+    waited_before_us = (
+        cpu_pressure_us()
+    )  # the kernel's total of the time that tasks waited for a CPU; None if it has none
     try:
         yield
     except (Timeout, PlatformError) as error:
         ended = time.monotonic_ns()
-        waited_after_us = waited_us()
+        waited_after_us = cpu_pressure_us()
         if go.exists() or waited_before_us is None or waited_after_us is None:
             raise
         waited_ns = 1000 * (waited_after_us - waited_before_us)

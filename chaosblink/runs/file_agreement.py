@@ -40,7 +40,7 @@ _IP_ADDRESS = r"[\d.]*|.*:.*"
 
 def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
     """Return what keeps the servers from being redundant. Wait `within` seconds for troubles that may pass."""
-    servers = components.of(target, kind)
+    servers = components.for_target(target, kind)
     began = time.monotonic()
     troubles_with_a_remedy = servers.advice().remedies  # the user must act, so they are permanent
     permanent_pattern = "|".join(
@@ -68,7 +68,7 @@ def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
 
 def unsupported_mode_problems(target: FileTarget, kind: str) -> list[str]:
     """Return a line if the servers run in a mode that cannot be tested; other checks deal with silent servers."""
-    servers = components.of(target, kind)
+    servers = components.for_target(target, kind)
     with suppress(Exception):  # client libraries raise their own types
         if why := servers.signs().unsupported(servers):
             return [f"{kind}: {why}"]
@@ -129,7 +129,7 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
 
 def membership_problems_and_warnings(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
     """Return problems and warnings, if the servers know other members or voters than the file names."""
-    servers = components.of(target, kind)
+    servers = components.for_target(target, kind)
     members = Members()
     if target.parts.managed:
         return [], []

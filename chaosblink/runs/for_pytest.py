@@ -14,7 +14,7 @@ from math import inf
 from pathlib import Path
 
 from chaosblink.system import text_files
-from chaosblink.system.environment import BLOCK
+from chaosblink.system.environment import BLOCK_FOLDER_VARIABLE
 from chaosblink.waiting import until
 
 PYTEST_PID_VARIABLE = "CHAOSBLINK_PYTEST"
@@ -59,5 +59,5 @@ def block_needs_fault(unserved: list[str]) -> bool:
 
 def _open_block() -> Path | None:
     """Return the shared folder while a test is inside its block; otherwise None."""
-    folder = os.environ.get(BLOCK)
+    folder = os.environ.get(BLOCK_FOLDER_VARIABLE)
     return Path(folder) if folder and not Path(folder, RELEASED).exists() else None

@@ -21,7 +21,7 @@ import click
 from chaosblink import components
 from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.components import passwords
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.conformance.live import apply_rules
 from chaosblink.experiments import experiment_parts, for_platform, resolver
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
@@ -62,7 +62,7 @@ def experiments_table(file: Path, everything: bool = True) -> str:
     target = None if parts.in_cluster else HostsTarget.of(file, usable_entries(parts))
     offered = resolver.all_listed(parts, target, complain=lambda _: None)
     refused = offered.refusals
-    described_components = (*parts, SERVERS)
+    described_components = (*parts, SERVERS_KEY)
     absent_component = {
         each.name: each.component for each in offered.experiments if each.component not in described_components
     }
@@ -134,7 +134,7 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _prepared_target(file, parts, progress)
     with in_use as target:
         default_experiments = resolver.choose(Options(), target.parts).possible
-        with scratch.renewing_credentials(target), target.hold(), passwords.tried_once():
+        with scratch.renewing_credentials(target), target.hold(), passwords.stop_at_first_refusal():
             preflight.check_platform(
                 target, progress, _worst_case_duration_s(default_experiments, target.parts, rounds=1)
             )
@@ -158,7 +158,7 @@ def rollback(name: str, file: Path) -> int:
     with in_use as target, target.hold(), scratch.renewing_credentials(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.notes_on_platform(target)
-        with passwords.tried_once():
+        with passwords.stop_at_first_refusal():
             left = scratch.remove_noted_data(target, notes, scratch.USUAL_CLEAN_WITHIN_S)
         remaining = scratch_ledger.read_notes(target.state)
     removed = dict.fromkeys(f"removed {scratch.describe_data(note)}" for note in notes if note not in remaining)
@@ -182,7 +182,7 @@ def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved
         return
     unsupported_modes: list[str] = []
     if not parts.in_cluster:
-        with suppress(PlatformError), _locked_target(file, parts, {}) as target, passwords.tried_once():
+        with suppress(PlatformError), _locked_target(file, parts, {}) as target, passwords.stop_at_first_refusal():
             unsupported_modes = [
                 line for kind in parts for line in file_agreement.unsupported_mode_problems(target, kind)
             ]
@@ -260,7 +260,7 @@ def _worst_case_duration_s(chosen: list[Experiment], parts: Parts, rounds: int |
 
 def _report_subject(parts: Parts) -> str:
     """Return the platform's name in the report's title: that of its store if it has only one."""
-    titles = [components.KNOWN[kind].title for kind, part in parts.items() if part.product.has_data]
+    titles = [components.SERVER_CLASSES[kind].title for kind, part in parts.items() if part.product.has_data]
     return f"your {titles[0] if len(titles) == 1 else 'platform'}"
 
 

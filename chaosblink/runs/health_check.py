@@ -52,7 +52,7 @@ def checking_health(target: Target, folder: Path, weakened: bool, progress: Prog
 def wait_for_redundancy(target: Target, stores: Iterable[str], within: float) -> None:
     """Wait for up to `within` seconds until these stores are redundant, on any kind of platform."""
     kinds = {store.partition("-")[0] for store in stores}  # a store with several replica sets is named `KIND-2`
-    groups = [components.of(target, kind) for kind in kinds & {*target.components()}]
+    groups = [components.for_target(target, kind) for kind in kinds & {*target.components()}]
     with suppress(Timeout):
         until(lambda: all(servers.redundant()[0] for servers in groups), within, "all is redundant", every=1)
 
@@ -72,7 +72,9 @@ def not_back_facts(target: Target, folder: Path) -> RoundFacts:
     took_effect = [fault for fault in faults if fault.get("event") == "bitten"]
     victims = {name for fault in took_effect for name in fault["victims"]}
     working_roles = {
-        each.name: components.KNOWN[each.component].working for each in target.instances() if each.name in victims
+        each.name: components.SERVER_CLASSES[each.component].working
+        for each in target.instances()
+        if each.name in victims
     }
     reads = [read for read in read_final_reads(folder / FINAL_READS) if read.instance in working_roles]
     away = {read.instance for read in reads if not read.complete and read.role not in working_roles[read.instance]}
@@ -80,7 +82,7 @@ def not_back_facts(target: Target, folder: Path) -> RoundFacts:
 
 
 def _wait_until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
-    servers = components.of(target, component)
+    servers = components.for_target(target, component)
     within = parse_seconds(target.parts[component].redundant_within)
     why = ""
     announced = False
@@ -103,7 +105,7 @@ def _wait_until_healthy(target: FileTarget, component: str, progress: Progress) 
 
 def _with_advice(target: FileTarget, component: str, why: str) -> str:
     """Return why a component is not in service, with advice and the last output of its dead servers."""
-    advice = components.KNOWN[component].advice().help_for(why)
+    advice = components.SERVER_CLASSES[component].advice().help_for(why)
     last_output = server_output.logs_of_down_servers(target, component)
     return "; ".join(filter(None, (why or "it does not answer", advice, *last_output)))
 

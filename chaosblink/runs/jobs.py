@@ -12,7 +12,7 @@ from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.platforms.kubernetes.run_volume import open_run_volume
 from chaosblink.runs import run_folder
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 
 Progress = Callable[[str], None]
 
@@ -30,12 +30,12 @@ def follow(
         with mailbox.relaying_to_pod(job.output_of, progress):
             code = job.run(click.echo)
     except KeyboardInterrupt:
-        with undisturbed():
+        with interrupts_ignored():
             progress("stopping the Job; it undoes its faults first")
             job.stop()
         raise
     finally:
-        with undisturbed():
+        with interrupts_ignored():
             downloaded = fetch(api, job.image, folder, progress)
             job.remove()
             amend(downloaded)
@@ -48,7 +48,7 @@ def fetch(api: Api, image: str, name_prefix: str, progress: Progress) -> list[Pa
     """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
     with open_run_volume(api, image) as volume:
         chosen = [run for run in volume.runs() if run.startswith(name_prefix)]
-        downloaded = [volume.download(run, run_folder.RUNS) for run in chosen]
+        downloaded = [volume.download(run, run_folder.RUNS_FOLDER) for run in chosen]
     for place in downloaded:
         progress(f"run folder: {place}")
     return downloaded

@@ -115,7 +115,7 @@ def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[
 def _shares_cores(target: Target) -> bool | None:
     """Return whether servers run on this machine; None if that is unknown, as for the nodes of a cluster."""
     for instance in target.instances():
-        has_local_process = bool(target.whereabouts(instance))
+        has_local_process = bool(target.local_process_location(instance))
         if has_local_process or instance.address.startswith("127."):
             return True
     return None
@@ -140,10 +140,13 @@ def _wait_for_health(target: Target, experiment: Experiment, progress: Progress)
 
 def _health_problem(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Return why the platform is not healthy now; empty if it is."""
-    hit = {experiment.component, components.store_for(experiment.component)}  # a pooler, for example, and its database
+    hit = {
+        experiment.component,
+        components.store_served_by(experiment.component),
+    }  # a pooler, for example, and its database
     present = {instance.component for instance in target.instances()}
     for name in sorted(hit & present):
-        redundancy = components.of(target, name).redundant()
+        redundancy = components.for_target(target, name).redundant()
         if not redundancy.ok:
             return f"{name} is not redundant: {redundancy.why}"
     failing = trial_clients.failing_paths(target, progress)

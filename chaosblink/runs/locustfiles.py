@@ -119,7 +119,7 @@ def trial_problems(locustfile: Path, bound_s: float, progress: Callable[[str], N
     with tempfile.TemporaryDirectory() as folder:
         result = Path(folder, "seen.json")
         log = Path(folder, "log")
-        with ChildProcess("your locustfile", locust.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
+        with ChildProcess("your locustfile", locust.users_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
             try:
                 load.wait(ENDS_WITHIN_S)
             except subprocess.TimeoutExpired:
@@ -153,10 +153,10 @@ def _never_succeeded(trial: dict[str, Any]) -> str:
 
 
 def _warnings(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
-    users = f"a run has {locust.USERS} users"
+    users = f"a run has {locust.DEFAULT_USERS} users"
     if trial["shape"]:
         yield f"the load shape {trial['shape']} is ignored, because {users}"
-    if trial["fixed_count"] > locust.USERS:
+    if trial["fixed_count"] > locust.DEFAULT_USERS:
         yield f"fixed_count asks for {trial['fixed_count']} users, but {users}"
     if trial["left_out"]:
         yield f"{names(trial['left_out'])} will not run, because {users}; move the tasks into another class"

@@ -126,4 +126,4 @@ def _is_disk_full_error(error: BaseException | None) -> bool:
     """Return whether an error, or one during which it was raised, says that a disk is full."""
     if error is None:
         return False
-    return getattr(error, "errno", None) in text_files.FULL or _is_disk_full_error(error.__context__)
+    return getattr(error, "errno", None) in text_files.DISK_FULL_ERRNOS or _is_disk_full_error(error.__context__)

@@ -26,12 +26,12 @@ from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.http_path import LOGINS_APART_S, HttpPath
 from chaosblink.clients.paths import Logins, logins_of
-from chaosblink.clients.quotes import unanswered
+from chaosblink.clients.quotes import why_unanswered
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
+from chaosblink.clients.stores import Obstacle, RunRequirements, Settings, Store
 from chaosblink.components import passwords
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.experiments import server_groups
 from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.instances import Instance, PlatformError, one_line, raise_if_any
@@ -81,7 +81,7 @@ class ComponentCheck:
     connection_budget: int = 0
 
 
-@passwords.tried_once()
+@passwords.stop_at_first_refusal()
 def check_platform(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, ComponentCheck]:
     """Check each kind of server and return the results; PlatformError with a line for each problem.
 
@@ -89,8 +89,8 @@ def check_platform(target: FileTarget, progress: Callable[[str], None], run_s: f
     """
     results: dict[str, ComponentCheck] = {}
     # Servers that elect another kind's leader come first. If they have problems, the other kind would only repeat them.
-    for kind in sorted(target.parts, key=lambda kind: bool(components.KNOWN[kind].elected_by)):
-        electors = results.get(components.KNOWN[kind].elected_by)
+    for kind in sorted(target.parts, key=lambda kind: bool(components.SERVER_CLASSES[kind].elected_by)):
+        electors = results.get(components.SERVER_CLASSES[kind].elected_by)
         if not (electors and electors.problems):
             results[kind] = _check_servers(target, kind, run_s)
     for kind, each in results.items():
@@ -108,7 +108,7 @@ def _report_lines(kind: str, checked: ComponentCheck) -> Iterator[str]:
     yield from (f"removed what an earlier run had left: {data}" for data in checked.removed)
     if not checked.problems:
         line = f"{kind}: {checked.servers} in service"
-        if stores.kind(kind):
+        if stores.store_class_of(kind):
             line += "; writes reach the leader and can be removed"
         elif checked.logins:
             line += "; logins work"
@@ -123,7 +123,7 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> ComponentChec
     """Check one kind of server. A later check runs only if the earlier ones found no problem."""
     instances = target.instances(kind)
     checked = ComponentCheck(servers=len(instances))
-    servers = components.of(target, kind)
+    servers = components.for_target(target, kind)
     if in_cluster(target):  # our agent injects the faults on each node
         without_agent = sorted({one.node for one in instances} - set(target.agent_addresses()))
         if without_agent:
@@ -139,12 +139,12 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> ComponentChec
         member_problems, member_warnings = (
             ([], []) if troubles else file_agreement.membership_problems_and_warnings(target, kind, STEADY_WITHIN_S)
         )
-        spec = workload.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
+        spec = workload.client_spec(target, f"check-{secrets.token_hex(4)}", target.state, [])
         if troubles or member_problems:
             checked.problems += member_problems or list(_grouped_by_remedy(target, kind, troubles))
         elif kind == logins_of(spec).component:
             _check_logins(logins_of(spec), checked)
-        elif stores.kind(kind):  # it is a store
+        elif stores.store_class_of(kind):  # it is a store
             if servers.all_write:  # there is no leader, so any server will do
                 [leader] = instances[:1]
             else:
@@ -152,7 +152,7 @@ def _check_servers(target: FileTarget, kind: str, run_s: float) -> ComponentChec
             if target.parts.managed:  # a managed service's endpoint must lead to its leader
                 require_single_leader(servers, leader)
             _remove_leftover_data(target, kind, checked)
-            demand = Demand(run_s, parse_seconds(target.parts[kind].back_within))
+            demand = RunRequirements(run_s, parse_seconds(target.parts[kind].back_within))
             _check_store(target, spec, leader, demand, checked)
         if not checked.problems:
             checked.warnings += member_warnings
@@ -179,12 +179,14 @@ def _remove_leftover_data(target: FileTarget, kind: str, checked: ComponentCheck
     checked.removed += dict.fromkeys(scratch.describe_data(note) for note in earlier if note not in remaining)
 
 
-def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: ComponentCheck) -> None:
+def _check_store(
+    target: FileTarget, spec: Spec, leader: Instance, demand: RunRequirements, checked: ComponentCheck
+) -> None:
     """Check that writes are harmless to the store, and only then try one. `demand` is what the run will ask of it."""
     kind = leader.component
-    [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
-    store = stores.of(spec, name)
-    checked.connection_budget = clients_budget.of(spec, name)
+    [name] = [name for name in stores.names_on_platform(spec) if name.partition("-")[0] == kind]
+    store = stores.store_named(spec, name)
+    checked.connection_budget = clients_budget.connections_allowed(spec, name)
     concerns = dict.fromkeys(store.concerns(leader, demand))  # an Obstacle forbids the run; other concerns only warn
     checked.warnings += [f"{kind}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{kind}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:
@@ -195,7 +197,7 @@ def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Deman
     scratch_ledger.add_notes(target, noted, only=name)
     try:
         store.check(leader)
-        _wait_for_followers(store, leader, spec.of(kind))
+        _wait_for_followers(store, leader, spec.instances_of(kind))
     finally:
         notes = [note for note in scratch_ledger.notes_for_clients(target, noted) if note.store == name]
         left = scratch.remove_noted_data(target, notes, scratch.QUICK_CLEAN_WITHIN_S)
@@ -235,7 +237,7 @@ def _error_line(target: FileTarget, kind: str, error: Exception) -> str:
 
 def remedy_for(target: Target, kind: str, error_text: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
-    product_advice = components.KNOWN[kind].advice()
+    product_advice = components.SERVER_CLASSES[kind].advice()
     place_advice = target.advice  # it depends on where the servers run: containers, machines or a cluster
     for pattern, step in (*product_advice.remedies.items(), *REMEDIES.items()):
         if re.search(pattern, error_text, re.IGNORECASE):
@@ -267,15 +269,17 @@ def _check_application(target: FileTarget, progress: Callable[[str], None]) -> l
     """Try each path and the locustfile; return a line for each that fails."""
     problems = []
     if target.parts.paths:
-        spec = workload.clients(target, "check", target.state, [])
-        for path in workload.own_paths(spec):
+        spec = workload.client_spec(target, "check", target.state, [])
+        for path in workload.application_paths(spec):
             name = f"paths.{store_of(path.path).removeprefix(USER_PATH_PREFIX)}"
             if problem := asyncio.run(_user_request_problem(spec, path, target.advice)):
                 problems.append(f"{name}: {problem}")
             else:
                 progress(f"{name}: answers as expected")
     if locustfile := users_locustfile():
-        outage_bounds_s = [parse_seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)]
+        outage_bounds_s = [
+            parse_seconds(part.back_within) for kind, part in target.parts.items() if not is_other_server(kind)
+        ]
         problems += locustfiles.trial_problems(locustfile, min(outage_bounds_s, default=30), progress)
     return problems
 
@@ -306,8 +310,8 @@ async def _user_request_problem(spec: Spec, path: PathSpec, advice: PlaceAdvice)
         except Refused:
             return client.last_refusal
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            return unanswered(error, PRIVATE_CA)
-        return await read_back.problem(client, path)
+            return why_unanswered(error, PRIVATE_CA)
+        return await read_back.why_unusable(client, path)
     was_connected = attempt.step == "answer"  # the step in which the second attempt timed out
     if not was_connected:
         return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"

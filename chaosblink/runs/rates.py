@@ -19,8 +19,8 @@ from typing import Any
 
 import msgspec
 
-from chaosblink.clients.locust import RETRIES, USERS
-from chaosblink.clients.paths import kind as kind_of_path
+from chaosblink.clients.locust import DEFAULT_USERS, LOGIN_RETRIES
+from chaosblink.clients.paths import plugin_for_path as kind_of_path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
 from chaosblink.instances import PlatformError
@@ -78,7 +78,7 @@ class Rates:
     """The load of one run. `paths` has those that open connections; all others follow `pace`."""
 
     pace: int = FULL_PACE
-    users: int = USERS
+    users: int = DEFAULT_USERS
     think_s: float = THINK_S
     paths: dict[str, PathRate] = field(default_factory=dict)
     spare_cores: float | None = None
@@ -169,7 +169,9 @@ class Rates:
         parts = [f"{_per_second_in_words(rate)} {_operations_in_words(path)}" for path, rate in self.paths.items()]
         load = f"Each second, we make {', '.join(parts)}" if parts else "No path opens new connections"
         if self.arriving:
-            load += f"; Locust sends {round(self.arriving, 1):g} requests, and retries a failed login {RETRIES} times"
+            load += (
+                f"; Locust sends {round(self.arriving, 1):g} requests, and retries a failed login {LOGIN_RETRIES} times"
+            )
         elif LOGIN_PATH in self.paths:
             load += f"; Locust has {self._users}"
         return " ".join(f"{sentence}." for sentence in (load, *self._reasons()))
@@ -278,7 +280,7 @@ def _rates_at_pace(
         paths[path] = PathRate(cost.usual_ms, cost.cost_ms, interval_ms)
     login = paths.get(LOGIN_PATH)
     is_slowed = login.interval_ms > login.usual_ms if login else pace != FULL_PACE
-    users = int(given.get("users", 1 if is_slowed else USERS))
+    users = int(given.get("users", 1 if is_slowed else DEFAULT_USERS))
     return Rates(pace=pace, users=users, think_s=_think_s(paths), paths=paths, spare_cores=spare_cores, given=given)
 
 

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from chaosblink import components
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.conformance.live import apply_rules
 from chaosblink.history import read_events
 from chaosblink.judgement.checkers.facts import names
@@ -93,7 +93,7 @@ def _take_reading(
 def size_of(target: Target, store: str) -> Size | None:
     """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
     kind, _, number = store.partition("-")
-    servers = components.of(target, kind)
+    servers = components.for_target(target, kind)
     replica_sets = servers.by_set(servers.instances())
     for instance in replica_sets.get(int(number or 1), []):
         with suppress(Exception):  # client libraries raise their own types; the report names the missing size
@@ -106,6 +106,6 @@ def _degraded_components(target: Target, folder: Path) -> list[str]:
     """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
     events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
     last_answers = {data["component"]: data["redundant"] for data in events}
-    degraded = {components.store_for(name) for name, redundant in last_answers.items() if not redundant}
-    whole_platform = SERVERS in degraded  # some experiments wait for all servers at once
-    return [name for name in target.components() if components.store_for(name) in degraded or whole_platform]
+    degraded = {components.store_served_by(name) for name, redundant in last_answers.items() if not redundant}
+    whole_platform = SERVERS_KEY in degraded  # some experiments wait for all servers at once
+    return [name for name in target.components() if components.store_served_by(name) in degraded or whole_platform]

@@ -37,7 +37,7 @@ def recording_redundancy(
         return
     settings = methods.FileSettings(target.parts.content).settings(component, experiment.name)
     within = settings.redundant_within
-    rejoin = _RedundancyPoller(components.of(target, component), Tail(timeline), mark)
+    rejoin = _RedundancyPoller(components.for_target(target, component), Tail(timeline), mark)
     with repeating_in_background(
         rejoin.look, EVERY_S, Exception, ends_within=within
     ):  # client libraries raise their own types

@@ -48,7 +48,7 @@ def run_rounds(
     if experiment.broken:
         raise PlatformError(experiment.broken)
     # The platform's plug-in may have to prepare each round, for example by moving the victims to another node.
-    prepare = partial(extras.of(target).prepare, experiment.content.get("controls", []), run / experiment.name)
+    prepare = partial(extras.for_target(target).prepare, experiment.content.get("controls", []), run / experiment.name)
     needs_preparation = prepare()  # this call prepares the first round
     if needs_preparation and interlude:
         interlude.end()  # the preparation may interrupt logins on purpose

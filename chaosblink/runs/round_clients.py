@@ -14,7 +14,7 @@ from pathlib import Path
 
 from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.experiments import storm_plan
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
@@ -45,7 +45,7 @@ class RoundClients:
     @property
     def stores(self) -> list[str]:
         """The names of the stores that they write to."""
-        return stores.written_to(self.spec)
+        return stores.names_on_platform(self.spec)
 
 
 def choose(
@@ -54,18 +54,18 @@ def choose(
     """Return the writers for a round, at the run's rates."""
     restarts = "-again" * len(planned.false_starts)  # each start of a round writes under its own id
     run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
-    spec = workload.clients(target, run_id, run / planned.folder, [], streams.book, experiment.redis_wait)
+    spec = workload.client_spec(target, run_id, run / planned.folder, [], streams.book, experiment.redis_wait)
 
-    plugins_focus = extras.of(target).focus_paths(experiment.component, experiment.takes_a_node)
+    plugins_focus = extras.for_target(target).focus_paths(experiment.component, experiment.takes_a_node)
     focus = plugins_focus or workload.focus_paths(experiment.component, planned.set)
-    if experiment.component == SERVERS:  # the fault may hit any server
-        focus = workload.every_stores_paths(spec) or workload.own_paths(spec)
-    bystanders = workload.bystander_paths(focus, experiment.also_used, stores.written_to(spec))
-    to_users_application = [path for path in workload.own_paths(spec) if path not in focus]
+    if experiment.component == SERVERS_KEY:  # the fault may hit any server
+        focus = workload.paths_of_all_stores(spec) or workload.application_paths(spec)
+    bystanders = workload.bystander_paths(focus, experiment.also_used, stores.names_on_platform(spec))
+    to_users_application = [path for path in workload.application_paths(spec) if path not in focus]
     patient = storm_plan.patient_paths(spec) if experiment.storm_s else workload.patient_paths(spec, focus)
 
     def allowed_at_run_rates(paths: list[PathSpec]) -> list[PathSpec]:
-        return streams.rates.applied(workload.allowed(spec, paths))
+        return streams.rates.applied(workload.allowed_paths(spec, paths))
 
     focus = allowed_at_run_rates(focus)
     bystanders = allowed_at_run_rates(bystanders + to_users_application)
@@ -93,7 +93,7 @@ def _path_facts(clients: RoundClients, streams: BackgroundClients) -> dict[str, 
     in_focus = {path.path for path in clients.focus} or {"login"}  # without a path in focus, logins time the outage
     logins = streams.rates.applied(workload.login_paths(clients.spec))
     own_load = (
-        [PathSpec(USER_LOCUSTFILE_PATH, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE)]
+        [PathSpec(USER_LOCUSTFILE_PATH, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE_MS)]
         if users_locustfile()
         else []
     )
@@ -112,7 +112,7 @@ def start_writers(clients: RoundClients, folder: Path) -> ChildProcess:
     """Start the writers of the round in `folder`."""
     spec = clients.spec
     try:
-        aliases = [alias for name in clients.stores for alias in stores.of(spec, name).aliases()]
+        aliases = [alias for name in clients.stores for alias in stores.store_named(spec, name).aliases()]
     except Exception as error:  # client libraries raise their own types
         raise PlatformError(f"the servers' other addresses are unknown: {one_line(error)}") from None
     spec_file = replace(spec, instances=[*spec.instances, *aliases]).write(folder / WORKLOAD)

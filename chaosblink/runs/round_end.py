@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from chaosblink import components
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import Spec
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
@@ -37,7 +37,7 @@ from chaosblink.runs.own_trouble import retry_if_disk_full
 
 def record_final_reads(folder: Path, spec: Spec, streams: BackgroundClients, facts: RoundFacts, t0: int) -> None:
     """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
-    reads = read_all(spec)
+    reads = read_all_stores(spec)
     written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT)
     # A user's maintenance may have moved a store or changed our password. We then no longer see that store properly,
     # and what looks like a lost write may not be one.
@@ -92,6 +92,6 @@ def write_round_facts(
 ) -> None:
     """Write round.json: what was planned, the result, and `more` keys. If the disk is full, wait for room once."""
     # `led` is the store whose leader matters. For a pooler, for example, it is the database behind it.
-    hit = {"component": experiment.component, "led": components.store_for(experiment.component)}
+    hit = {"component": experiment.component, "led": components.store_served_by(experiment.component)}
     facts = cast(RoundFacts, {**asdict(planned), **hit, **(result or {}), **more})
     retry_if_disk_full(run, partial(round_facts.write, run / planned.folder, facts))

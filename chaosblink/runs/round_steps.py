@@ -79,7 +79,7 @@ class RoundAttempt:
         self._run = run
         self._folder = run / planned.folder
         self._go = self._folder / GO_FILE
-        self._extras = extras.of(target)  # what the platform's plug-in records besides
+        self._extras = extras.for_target(target)  # what the platform's plug-in records besides
         self._is_maintenance = experiment.name == watched_maintenance.NAME
         self._stores_were_read = False
 
@@ -166,7 +166,7 @@ class RoundAttempt:
         """Return the outage that the live settings of the component under fault allow."""
         component = self._experiment.component
         try:
-            bound = components.of(self._target, component).bound()
+            bound = components.for_target(self._target, component).bound()
         except PlatformError as error:  # the round goes on, and promises that need the bound are unknown
             self._mark("mark", text=str(error))
             return {}
@@ -175,7 +175,7 @@ class RoundAttempt:
     def _failover_waits(self) -> list[dict[str, Any]]:
         """Return the timeouts of the store's failover, with which the report explains an outage."""
         try:
-            servers = components.of(self._target, components.store_for(self._experiment.component))
+            servers = components.for_target(self._target, components.store_served_by(self._experiment.component))
             is_managed_service = servers.service.has(MANAGED_ENDPOINT)
             return [] if is_managed_service else [asdict(wait) for wait in servers.waits()]
         except Exception as error:  # client libraries raise their own types

@@ -18,7 +18,7 @@ from chaosblink.history import NOTHING_DONE_PREFIX, read_events
 from chaosblink.injection.round_timeline import GO_VARIABLE
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import EXPERIMENT, GO_FILE, JOURNAL, LOGS, TIMELINE
-from chaosblink.system.child_process import ChildProcess, what_went_wrong
+from chaosblink.system.child_process import ChildProcess, errors_in_log
 
 _OUTPUT = "chaos.log"
 """Among a round's logs: what the toolkit has printed."""
@@ -56,7 +56,7 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
 def raise_if_ended(toolkit: ChildProcess) -> None:
     """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
     if toolkit.ended:
-        error = what_went_wrong(toolkit.log.read_text(errors="replace"))
+        error = errors_in_log(toolkit.log.read_text(errors="replace"))
         reason = error.rpartition(NOTHING_DONE_PREFIX)[2]  # our own message below already says that nothing was done
         raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
 
@@ -68,6 +68,6 @@ def fault_times(folder: Path) -> FaultTimes:
         if event.kind == "fault":
             first.setdefault(event.data["event"], event.at)
     if "bitten" not in first:
-        reason = what_went_wrong((folder / LOGS / _OUTPUT).read_text(errors="replace"))
+        reason = errors_in_log((folder / LOGS / _OUTPUT).read_text(errors="replace"))
         raise PlatformError(f"no fault was injected; the Chaos Toolkit said: {reason}")
     return FaultTimes(first.get("injecting", first["bitten"]), first["bitten"])

@@ -16,7 +16,7 @@ from chaosblink.conformance.live import apply_rules
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.file_schema import RULES_OFF
-from chaosblink.platforms.kubernetes.names import MOUNTED, WITHOUT_RULES_FILE, in_pod
+from chaosblink.platforms.kubernetes.names import POD_MOUNTS_FOLDER, WITHOUT_RULES_FILE, in_pod
 from chaosblink.recording import verdicts
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
@@ -33,7 +33,7 @@ def are_wanted() -> bool:
     """Return whether this run applies the rules."""
     if PYTEST_PID_VARIABLE in os.environ:  # a test has started it, and makes its own assertions
         return False
-    job_was_told_not_to = in_pod() and (MOUNTED / "values" / WITHOUT_RULES_FILE).exists()
+    job_was_told_not_to = in_pod() and (POD_MOUNTS_FOLDER / "values" / WITHOUT_RULES_FILE).exists()
     return not job_was_told_not_to
 
 

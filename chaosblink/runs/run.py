@@ -153,7 +153,7 @@ def _run_once(
 
 def _run_plugin_suites(session: Session) -> None:
     """Run the tests that other packages add (`chaosblink.suites`). A suite that fails leaves a failed test."""
-    for name, try_suite in plugins.every("suites").items():
+    for name, try_suite in plugins.load_all("suites").items():
         before = own_tests.read(session.folder)
         if (code := try_suite(session)) == INTERRUPTED:
             raise KeyboardInterrupt
@@ -332,7 +332,7 @@ class Session:
     def _stop(self, cause: str) -> None:
         """End the load and drop the remaining rounds from the plan. Finished rounds keep their verdicts."""
         self._interlude.end()
-        option = self._target.lighter()
+        option = self._target.option_for_fewer_servers()
         fewer = f"leave out the optional parts ({option})" if option else "leave out parts of the platform"
         why = f"{cause}; {fewer}, end other programs, or use a faster machine"
         self._progress(f"The run stops, because {why}.")
@@ -380,4 +380,4 @@ def _recorded_options(options: Options, folder: Path | None, chosen: list[str], 
 
 def _can_repeat(chosen: Experiment) -> bool:
     """Return whether a round may run again. A storm lasts as long as the user asked, and a test's block runs once."""
-    return chosen.sees_recovery and not chosen.storm_s and for_pytest.BLOCK not in os.environ
+    return chosen.sees_recovery and not chosen.storm_s and for_pytest.BLOCK_FOLDER_VARIABLE not in os.environ

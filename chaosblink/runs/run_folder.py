@@ -30,10 +30,10 @@ from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS, PAGE
 from chaosblink.recording.run_facts import RunFacts
 from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
-from chaosblink.system.environment import SUMMARY_FOLLOWS
-from chaosblink.system.locations import RUNS
+from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
+from chaosblink.system.locations import RUNS_FOLDER
 from chaosblink.system.redaction import SECRET_ARGUMENT, redacted, redacted_values
-from chaosblink.system.state import nearest, unwritable
+from chaosblink.system.state import nearest_existing, why_unwritable
 from chaosblink.system.version import commit
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def runs_directory() -> Path:
     if names.in_pod():
         return names.VOLUME_PATH / "runs"
     try:
-        return RUNS.absolute()
+        return RUNS_FOLDER.absolute()
     except FileNotFoundError:
         raise PlatformError(CWD_REMOVED_ERROR) from None
 
@@ -67,14 +67,14 @@ def check_can_write_runs() -> None:
     """Raise PlatformError if no run can be written, before the run begins."""
     runs = runs_directory()
     try:
-        text_files.check_names(runs, Path.cwd(), sys.prefix)
+        text_files.check_path_encoding(runs, Path.cwd(), sys.prefix)
     except FileNotFoundError:
         raise PlatformError(CWD_REMOVED_ERROR) from None
-    if not names.in_pod() and (why := unwritable(runs)):
+    if not names.in_pod() and (why := why_unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
         step = chown if runs.parent.exists() else "change to a folder that you own"
         raise PlatformError(f"no run can be written to {runs}: {why}; {step}")
-    free = shutil.disk_usage(nearest(runs)).free / 1e6
+    free = shutil.disk_usage(nearest_existing(runs)).free / 1e6
     if free < MIN_FREE_MB:
         raise PlatformError(
             f"no run can be written to {runs}: {free:.0f} MB of disk space are left, and it needs {MIN_FREE_MB}; "
@@ -100,7 +100,7 @@ def reserve_folder(suffix: str) -> Path:
             folder = runs / f"{now}-{suffix}-{next(numbers)}"
         return folder
     except OSError as error:
-        raise text_files.unwritten(runs, error) from None
+        raise text_files.write_error(runs, error) from None
 
 
 def _try_mkdir(folder: Path) -> bool:
@@ -133,13 +133,13 @@ def create(
     if any(run.iterdir()):
         raise PlatformError(f"{run} is not empty: name a new folder")
     content = {
-        "format": text_files.FORMAT,
+        "format": text_files.FORMAT_VERSION,
         "chaosblink": __version__,
         "target": target.kind,
         "platform": target.name,
         "wall": stamp.isoformat(timespec="seconds"),
         "monotonic_ns": time.monotonic_ns(),
-        "subject": subject.current(),
+        "subject": subject.current_subject(),
         "commit": commit(),
         "command": _redacted_command_line(sys.argv),
         # The optional files that this run records. A platform that has the two exceptions adds them in its facts.
@@ -172,7 +172,7 @@ def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None
         # The rounds have already removed the secrets from their recordings, which are the .jsonl files.
         evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")
         page = publish(folder, earlier)
-    if os.environ.get(SUMMARY_FOLLOWS):  # our caller adds further results, and then prints them all
+    if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):  # our caller adds further results, and then prints them all
         return
     if is_new:
         print_table(folder)
@@ -217,9 +217,9 @@ def _client_libraries() -> dict[str, str]:
 
     libraries = set(_HTTP_LIBRARIES)
     versions = {}
-    for name in stores.names():
+    for name in stores.installed_names():
         with contextlib.suppress(PlatformError):  # a broken store must not stop the runs on others
-            libraries.update((stores.kind(name) or stores.Store).libraries)
+            libraries.update((stores.store_class_of(name) or stores.Store).libraries)
     for library in sorted(libraries):
         with contextlib.suppress(metadata.PackageNotFoundError):
             versions[f"library {library}"] = metadata.version(library)

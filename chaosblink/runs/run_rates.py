@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.clients.locust import USERS
+from chaosblink.clients.locust import DEFAULT_USERS
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import reruns
 from chaosblink.platforms import Target
@@ -44,5 +44,5 @@ def choose(
         chosen = chosen.under(per_second, measured_capacity)
     progress(chosen.summary)
     if load is not None and users_locustfile():
-        progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
+        progress(f"warning: --load does not apply to your locustfile, which keeps its {DEFAULT_USERS} users")
     return chosen

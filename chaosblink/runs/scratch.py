@@ -31,7 +31,7 @@ from chaosblink.recording.round_facts import Unseen
 from chaosblink.runs import scratch_ledger
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.scratch_ledger import ScratchNote
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.waiting import repeating_in_background
 
 QUICK_CLEAN_WITHIN_S = 45.0
@@ -72,7 +72,7 @@ def _clean_up(
     target: Target, of_rounds: list[Spec], of_streams: Spec, within: float, progress: Callable[[str], None]
 ) -> None:
     """Remove an experiment's data and end its sessions. Ctrl-C has to wait for that."""
-    with undisturbed():
+    with interrupts_ignored():
         unseen = _unseen_stores(of_rounds)
         specs = [*of_rounds, of_streams]
         left = _remove_from_moved_stores(target, specs, unseen)
@@ -92,7 +92,7 @@ def _clean_up(
 
 def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
     """End the sessions of the login prober, which outlasts the clean-up of a run's last experiment."""
-    for line in _end_sessions(workload.logins(target)):
+    for line in _end_sessions(workload.platform_logins(target)):
         progress(f"could not remove {line}")
 
 
@@ -110,7 +110,7 @@ def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[
     left: dict[str, None] = {}
     new_leaders = unseen_stores.servers_to_read([], unseen)
     for leader in new_leaders:
-        servers = components.of(target, leader.component)
+        servers = components.for_target(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
         # If the file's servers follow the new leader, the removal reaches them too. Otherwise the note must stay.
         old_servers_follow = any(roles) and servers.leading not in roles
@@ -165,7 +165,7 @@ def remove_noted_data(target: Target, notes: list[ScratchNote], within: float) -
 
 def describe_data(note: ScratchNote) -> str:
     """Return what the data is, and where."""
-    store = stores.kind(note.kind) or stores.Store
+    store = stores.store_class_of(note.kind) or stores.Store
     return f"{store.scratch.format(run=note.run)} in {note.kind}"
 
 
@@ -179,7 +179,7 @@ def other_platform_warning(note: ScratchNote) -> str:
 
 def _clean_store(target: Target, due: list[ScratchNote]) -> None:
     """Remove the data of one store, and take each note off the list when it is done."""
-    servers = components.of(target, due[0].kind)
+    servers = components.for_target(target, due[0].kind)
     leading_role = servers.leading or "active"  # in a store without a leader, every working server is `active`
     leaders = [each for each in servers.instances() if servers.role(each) == leading_role]
     can_write = len(leaders) == 1 or (leaders and servers.all_write)
@@ -193,8 +193,8 @@ def _clean_store(target: Target, due: list[ScratchNote]) -> None:
 
 def _clean_via_leader(target: Target, note: ScratchNote, leader: Instance) -> None:
     paths = [PathSpec(path, interval_ms=0, deadline_ms=0) for path in note.paths]  # only their names matter
-    spec = workload.clients(target, note.run, target.state, paths)
-    stores.of(spec, note.store).clean(leader)
+    spec = workload.client_spec(target, note.run, target.state, paths)
+    stores.store_named(spec, note.store).clean(leader)
 
 
 @contextmanager
@@ -204,10 +204,10 @@ def renewing_credentials(target: Target) -> Iterator[None]:
     target.services()  # reads the accounts once, before two threads use them
 
     def renew() -> None:
-        spec = workload.clients(target, "renewal", target.state, [])
-        for name in set(stores.written_to(spec)) - need_no_renewal:
+        spec = workload.client_spec(target, "renewal", target.state, [])
+        for name in set(stores.names_on_platform(spec)) - need_no_renewal:
             with suppress(Exception):  # the store may be under fault
-                call_again = stores.of(spec, name).renew_credentials()
+                call_again = stores.store_named(spec, name).renew_credentials()
                 if not call_again:
                     need_no_renewal.add(name)
 
@@ -221,5 +221,5 @@ def _record_policy_deletions(target: Target, streams: BackgroundClients, written
     for spec in running_clients:
         if spec and Path(spec.folder).exists():
             up_to_date = replace(spec, instances=target.instances())
-            for name in stores.written_to(up_to_date):
-                stores.of(up_to_date, name).watch_policy()
+            for name in stores.names_on_platform(up_to_date):
+                stores.store_named(up_to_date, name).watch_policy()

@@ -43,7 +43,7 @@ class ScratchNote:
     @property
     def place_keys(self) -> tuple[str, ...]:
         """The keys of the store's entry that decide where the data is."""
-        store_class = stores.kind(self.kind) or stores.Store  # its plug-in may have been uninstalled
+        store_class = stores.store_class_of(self.kind) or stores.Store  # its plug-in may have been uninstalled
         return (*LOCATION_KEYS, *store_class.place_keys)
 
     def is_on(self, target: Target) -> bool:
@@ -56,7 +56,10 @@ class ScratchNote:
 def notes_for_clients(target: Target, spec: Spec) -> list[ScratchNote]:
     """Return a note for each store that the clients in `spec` write to, unless its entry sets `data_may_stay`."""
     paths = [each.path for each in spec.paths]
-    notes = [ScratchNote(store, spec.run, paths, redacted_values(target.settings)) for store in stores.written_to(spec)]
+    notes = [
+        ScratchNote(store, spec.run, paths, redacted_values(target.settings))
+        for store in stores.names_on_platform(spec)
+    ]
     return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
 
 

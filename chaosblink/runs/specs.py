@@ -14,8 +14,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from chaosblink.clients import extras
-from chaosblink.components.other_servers import SERVERS
-from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
+from chaosblink.components.other_servers import SERVERS_KEY
+from chaosblink.observer.spec import AgentCpu, ObserverSpec, ProcessLocation
 from chaosblink.platforms import PlatformError, Target, in_cluster
 from chaosblink.waiting import repeating_in_background
 
@@ -29,14 +29,14 @@ def observer_spec(target: Target, folder: Path, focus: list[str], book: str = ""
     `book` is the file of `updating_address_book`, and `pace` is the factor by which a busy machine lengthens the
     intervals.
     """
-    local_processes = {instance.name: target.whereabouts(instance) for instance in target.instances()}
-    focus_is_narrow = focus and SERVERS not in focus  # SERVERS stands for the whole platform
-    platform_extras = extras.of(target)
+    local_processes = {instance.name: target.local_process_location(instance) for instance in target.instances()}
+    focus_is_narrow = focus and SERVERS_KEY not in focus  # SERVERS stands for the whole platform
+    platform_extras = extras.for_target(target)
     return ObserverSpec(
         folder=str(folder),
         focus=focus,
         instances=target.instances(),
-        processes={name: Processes(**processes) for name, processes in local_processes.items() if processes},
+        processes={name: ProcessLocation(**processes) for name, processes in local_processes.items() if processes},
         book=book,
         agents=cpu_agents(target),
         services=target.services(),
@@ -68,7 +68,7 @@ def cpu_agents(target: Target) -> AgentCpu | None:
 @contextmanager
 def updating_address_book(target: Target, folder: Path) -> Iterator[str]:
     """Keep the current instances in a file for the clients, and yield its path; "" if their addresses never change."""
-    if not extras.of(target).servers_move:
+    if not extras.for_target(target).servers_move:
         yield ""
         return
     path = folder / "instances.json"

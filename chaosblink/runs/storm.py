@@ -13,7 +13,7 @@ from pathlib import Path
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
-from chaosblink.components import store_for
+from chaosblink.components import store_served_by
 from chaosblink.experiments.storm_plan import Wave, draw_waves, refused_faults, victims_of
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
@@ -64,7 +64,7 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
         rollback(target)
     stormed_stores = victims_of(target)
     dependents = [  # such as the pooler of a database
-        name for name in target.components() if name not in stormed_stores and store_for(name) in stormed_stores
+        name for name in target.components() if name not in stormed_stores and store_served_by(name) in stormed_stores
     ]
     problem = probes.steady([*stormed_stores, *dependents], recovers_within)  # True, or what is wrong
     if problem is not True:

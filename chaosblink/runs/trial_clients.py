@@ -16,13 +16,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.clients import stores, workload
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import client_kind_of, store_of
 from chaosblink.platforms import Target
 from chaosblink.runs import rates, scratch, scratch_ledger
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 
 TRIES = 3
 """The operations of each path. More could lock a user out, if the password is wrong."""
@@ -38,13 +38,13 @@ def failing_paths(target: Target, progress: Callable[[str], None]) -> list[str]:
 def temporary_clients(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
     """Yield the settings of clients that work outside a round, and remove their data and sessions afterwards."""
     with tempfile.TemporaryDirectory() as folder:
-        spec = workload.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
+        spec = workload.client_spec(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
         spec = replace(spec, paths=connecting_paths(spec))
         scratch_ledger.add_notes(target, spec)  # so that a later run removes the data if this one is killed
         try:
             yield spec
         finally:
-            with undisturbed():
+            with interrupts_ignored():
                 left = scratch.remove_data(target, [spec])
             for line in left:
                 progress(f"could not remove {line}; {scratch.RETRY_ADVICE}")
@@ -53,10 +53,10 @@ def temporary_clients(target: Target, progress: Callable[[str], None]) -> Iterat
 def connecting_paths(spec: Spec) -> list[PathSpec]:
     """Return the login, the path with new connections of each kind of store, and the user's own paths."""
     # A store with several replica sets has the names `KIND-1`, `KIND-2` and so on. The first stands for all.
-    kinds = dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec))
+    kinds = dict.fromkeys(store.partition("-")[0] for store in stores.names_on_platform(spec))
     to_stores = [path for kind in kinds for path in workload.focus_paths(kind, 1)]
     fresh = [path for path in to_stores if client_kind_of(path.path) == "fresh"]
-    return [*workload.login_paths(spec), *workload.allowed(spec, fresh), *workload.own_paths(spec)]
+    return [*workload.login_paths(spec), *workload.allowed_paths(spec, fresh), *workload.application_paths(spec)]
 
 
 def rate_name(path: PathSpec) -> str:
@@ -68,7 +68,7 @@ async def is_served(spec: Spec, path: PathSpec) -> bool:
     """Return whether most of a few operations succeed."""
     recorder = Recorder(Path(spec.folder), [path.path])
     try:
-        client = path_of(spec, path)
+        client = make_client(spec, path)
     except (OSError, ValueError):  # the first round reports what this client lacks
         return False
     await OneAtATime(path, client, recorder, "trial").sample()

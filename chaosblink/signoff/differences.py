@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from chaosblink.recording.snapshot import Figure, Snapshot, other_rates, other_versions
-from chaosblink.system.redaction import may_be_same
+from chaosblink.system.redaction import equal_but_for_redactions
 
 UNSET = "not set"
 _DECIDE_SERVERS = ("enabled", "replicaCount", "replicas", "architecture")
@@ -50,7 +50,7 @@ def in_set_up(old: Snapshot, new: Snapshot) -> Iterator[Difference]:
 def _in_mappings(prefix: str, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[Difference]:
     """Yield the entries that differ. Secrets are masked in stored runs, so only their visible parts are compared."""
     for name in sorted({*old, *new}):
-        if not (name in old and name in new and may_be_same(old[name], new[name])):
+        if not (name in old and name in new and equal_but_for_redactions(old[name], new[name])):
             yield Difference(prefix + name, old.get(name, UNSET), new.get(name, UNSET))
 
 

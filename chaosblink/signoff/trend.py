@@ -44,7 +44,7 @@ class Entry:
     """A digest of each top-level value of the chart."""
     figures: dict[str, tuple[float | None, str]]
     """The worst round and the verdict of each `experiment/promise`."""
-    format: int = text_files.FORMAT
+    format: int = text_files.FORMAT_VERSION
     machine: dict[str, str] = field(default_factory=dict)
     verdict: str = ""
     rates: dict[str, str] = field(default_factory=dict)

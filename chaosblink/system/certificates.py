@@ -24,7 +24,7 @@ def private_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
     )
 
 
-def builder(
+def unsigned_certificate(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, lifetime: datetime.timedelta
 ) -> x509.CertificateBuilder:
     """Return an unsigned certificate of `key` for `subject`, valid since an hour ago and for `lifetime`."""
@@ -40,10 +40,10 @@ def builder(
     )
 
 
-def authority(name: str, key: ec.EllipticCurvePrivateKey, lifetime: datetime.timedelta) -> x509.Certificate:
+def self_signed_ca(name: str, key: ec.EllipticCurvePrivateKey, lifetime: datetime.timedelta) -> x509.Certificate:
     """Return the self-signed certificate of a CA with this common name."""
     return (
-        builder(_named(name), _named(name), key, lifetime)
+        unsigned_certificate(_named(name), _named(name), key, lifetime)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage("key_cert_sign", "crl_sign"), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
@@ -63,7 +63,7 @@ def issue_files(
     key = ec.generate_private_key(ec.SECP256R1())
     alternatives = [*map(x509.DNSName, names), *(x509.IPAddress(ipaddress.ip_address(each)) for each in addresses)]
     unsigned = (
-        builder(_named(names[0]), ca.subject, key, lifetime)
+        unsigned_certificate(_named(names[0]), ca.subject, key, lifetime)
         .add_extension(x509.SubjectAlternativeName(alternatives), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage("digital_signature"), critical=True)

@@ -2,7 +2,7 @@
 
 The run is the process that executes the fault experiments, and `ChildProcess` is its side. A child with clients prints
 counts for each of its paths (kinds of client, such as `etcd/fresh`), from which the run learns that they work.
-`watch`, `take_precedence` and `quieten` are for use inside a child.
+`watch_for_stop`, `raise_priority` and `silence_tls_aborts` are for use inside a child.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _ERROR_PREFIX = re.compile(r"(?:\x1b\[\d*m)*\[[\d: -]+ (ERROR|CRITICAL)\] ")
 """The beginning of an error line in the Chaos Toolkit's log: colour, time, level."""
 
 
-def what_went_wrong(log: str) -> str:
+def errors_in_log(log: str) -> str:
     """Return the Chaos Toolkit's errors from a log in one line, or the log's end if there are none."""
     errors = [_ERROR_PREFIX.sub("", line) for line in log.splitlines() if _ERROR_PREFIX.match(line)]
     return textwrap.shorten(" ".join(errors or log.splitlines()[-5:]), 1000, placeholder=" ...")
@@ -116,7 +116,7 @@ class ChildProcess:
         code = self._process.poll()
         if code == -signal.SIGKILL:
             return "was killed (SIGKILL), as happens when memory runs out"
-        return f"exited unexpectedly with code {code}: {what_went_wrong(self.log.read_text(errors='replace'))}"
+        return f"exited unexpectedly with code {code}: {errors_in_log(self.log.read_text(errors='replace'))}"
 
     @property
     def died(self) -> bool:
@@ -134,7 +134,7 @@ class ChildProcess:
 
     def cpu_s(self) -> float:
         """Return the CPU seconds that the process itself has used; PlatformError if it has ended."""
-        import psutil  # the programs that only import `watch` from here do not need it
+        import psutil  # the programs that only import `watch_for_stop` from here do not need it
 
         self.check()
         times = psutil.Process(self._process.pid).cpu_times()
@@ -159,7 +159,7 @@ class ChildProcess:
             self.wait(5)
 
 
-async def watch(stopping: asyncio.Event) -> None:
+async def watch_for_stop(stopping: asyncio.Event) -> None:
     """Inside a child, set `stopping` at SIGTERM or SIGINT, or when the parent is gone. It runs until it is cancelled.
 
     The parent is gone if standard input ends, or if the parent's pid changes. This does not rely on PR_SET_PDEATHSIG,
@@ -179,7 +179,7 @@ async def watch(stopping: asyncio.Event) -> None:
             stopping.set()
 
 
-def take_precedence() -> None:
+def raise_priority() -> None:
     """Give this process priority over the servers it measures (SCHED_RR), if allowed: root, or CAP_SYS_NICE.
 
     On a busy machine, its own delays would look like theirs. The kernel limits real-time processes to 95 % of a core.
@@ -195,7 +195,7 @@ def take_precedence() -> None:
             os.setpriority(os.PRIO_PROCESS, 0, -15)
 
 
-def quieten(loop: asyncio.AbstractEventLoop) -> None:
+def silence_tls_aborts(loop: asyncio.AbstractEventLoop) -> None:
     """Keep uvloop from printing a traceback for every TLS connection that is aborted during a write."""
 
     def report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

@@ -4,11 +4,11 @@ A variable such as `PGHOST` or `https_proxy` is meant for the user's own work, a
 
 | for | function | sees of the caller's |
 |---|---|---|
-| a server of the platform under test | `minimal` | nothing |
-| one of our own child processes | `clean` | `PASSED`, `CHAOSBLINK_*`, `XDG_*` |
-| a tool that needs the user's network and accounts (apt, pip, go, docker, kubectl) | `for_tools` | all |
-| a command that the user has written | `of_caller` | all but `CHAOSBLINK_*` |
-| the libraries in this very process | `isolate`, `forget_network` | all but what they would use by mistake |
+| a server of the platform under test | `server_environment` | nothing |
+| one of our own child processes | `suite_environment` | `PASSED`, `CHAOSBLINK_*`, `XDG_*` |
+| a tool that needs the user's network and accounts (apt, pip, go, docker, kubectl) | `tool_environment` | all |
+| a command that the user has written | `user_command_environment` | all but `CHAOSBLINK_*` |
+| the libraries in this very process | `drop_foreign_variables`, `drop_network_variables` | all the rest |
 """
 
 from __future__ import annotations
@@ -19,18 +19,18 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-DESCRIPTION = "CHAOSBLINK_DESCRIPTION"
+PLATFORM_FILE_VARIABLE = "CHAOSBLINK_DESCRIPTION"
 """Variable in a run's pod: the platform file. The user's other files are in the same folder."""
-WORKER_PODS = "CHAOSBLINK_WORKER_PODS"
+WORKER_PODS_VARIABLE = "CHAOSBLINK_WORKER_PODS"
 """Variable in a run's pod: the number of pods that wait to be workers of its Locust."""
-SUMMARY_FOLLOWS = "CHAOSBLINK_SUMMARY_FOLLOWS"
+SUMMARY_FOLLOWS_VARIABLE = "CHAOSBLINK_SUMMARY_FOLLOWS"
 """Variable of a run whose caller adds further results, and then prints the summary."""
-MAILBOX = "CHAOSBLINK_MAILBOX"
+MAILBOX_VARIABLE = "CHAOSBLINK_MAILBOX"
 """Variable of a run that watches the user's maintenance: the folder through which the two talk."""
-BLOCK = "CHAOSBLINK_BLOCK"
+BLOCK_FOLDER_VARIABLE = "CHAOSBLINK_BLOCK"
 """Variable of a run that keeps its fault during a test's `chaos.during` block: the folder through which they talk."""
 SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
-LANGUAGE = {"LC_ALL": "C.UTF-8"}
+ENGLISH_UTF8 = {"LC_ALL": "C.UTF-8"}
 """Programs answer in English, and in UTF-8: scripts read some of these answers."""
 
 PASSED = (
@@ -55,68 +55,70 @@ FOREIGN_PREFIXES = ("BAO_", "PG", "VAULT_")
 NETWORK = ("CURL_CA_BUNDLE", "NETRC", "REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE")
 """The caller's network settings, besides the variables whose names end in `_proxy`."""
 
-CALLERS = dict(os.environ)
-"""The caller's environment when this process began, with all that `isolate` and `forget_network` drop."""
-CARRIED = "EXPERIMENT_CALLERS_"
+CALLERS_ENVIRONMENT = dict(os.environ)
+"""The caller's environment when this process began, including the variables that were dropped since."""
+CARRIED_PREFIX = "EXPERIMENT_CALLERS_"
 """Under this prefix, a Chaos Toolkit process gets the variables that were dropped, where its libraries ignore them."""
-SECRETS = "EXPERIMENT_SECRET_"
-"""The same for secrets. `of_caller` removes both prefixes for the user's commands."""
+CARRIED_SECRET_PREFIX = "EXPERIMENT_SECRET_"
+"""The same for secrets. `user_command_environment` removes both prefixes for the user's commands."""
 
 
-def minimal(**extra: str) -> dict[str, str]:
+def server_environment(**extra: str) -> dict[str, str]:
     """Return the environment of a platform's server: a full PATH, the language and `extra`."""
     folders = [str(Path(sys.executable).parent), *SYSTEM_FOLDERS, *_callers_folders()]
-    return {"PATH": _joined(folders), **LANGUAGE, **extra}
+    return {"PATH": _joined(folders), **ENGLISH_UTF8, **extra}
 
 
-def clean(**extra: str) -> dict[str, str]:
+def suite_environment(**extra: str) -> dict[str, str]:
     """Return the environment of a process of the suite: no proxy, nor anything meant for the caller's own servers."""
     passed = {name: value for name, value in os.environ.items() if name in PASSED or name.startswith(PASSED_PREFIXES)}
-    return {**passed, **minimal(), **extra}
+    return {**passed, **server_environment(), **extra}
 
 
-def for_tools(**extra: str) -> dict[str, str]:
+def tool_environment(**extra: str) -> dict[str, str]:
     """Return the caller's environment for a tool, with the system's folders in PATH and answers in English."""
     callers = {name: value for name, value in os.environ.items() if name != "LANGUAGE"}
-    return {**callers, "PATH": _joined([*_callers_folders(), *SYSTEM_FOLDERS]), **LANGUAGE, **extra}
+    return {**callers, "PATH": _joined([*_callers_folders(), *SYSTEM_FOLDERS]), **ENGLISH_UTF8, **extra}
 
 
-def of_caller() -> dict[str, str]:
+def user_command_environment() -> dict[str, str]:
     """Return the environment for a command of the user, with the prefixed variables under their own names again."""
-    everything = {**os.environ, **CALLERS}
+    everything = {**os.environ, **CALLERS_ENVIRONMENT}
     variables = {
-        name: value for name, value in everything.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))
+        name: value
+        for name, value in everything.items()
+        if not name.startswith((CARRIED_PREFIX, CARRIED_SECRET_PREFIX, "CHAOSBLINK_"))
     }
-    for prefix in (CARRIED, SECRETS):
+    for prefix in (CARRIED_PREFIX, CARRIED_SECRET_PREFIX):
         variables |= {name.removeprefix(prefix): value for name, value in everything.items() if name.startswith(prefix)}
     return variables
 
 
-def isolate() -> None:
+def drop_foreign_variables() -> None:
     """Drop variables that this process's libraries would use by mistake; proxies stay for a cluster."""
-    replace_with({name: value for name, value in for_tools().items() if not _is_foreign(name)})
+    replace_environment({name: value for name, value in tool_environment().items() if not _is_foreign(name)})
     if os.path.expanduser("~") == "~":  # noqa: PTH111 - a user without a home: Path.home() would raise
         os.environ["HOME"] = "/"
 
 
-def forget_network() -> None:
+def drop_network_variables() -> None:
     """Drop proxies and other network settings from this process: a local platform is on this machine.
 
     Exceptions in `no_proxy` are not enough, since httpx ignores networks there.
     """
-    replace_with({name: value for name, value in os.environ.items() if not _is_network_setting(name)})
+    replace_environment({name: value for name, value in os.environ.items() if not _is_network_setting(name)})
     os.environ["NETRC"] = os.devnull  # else requests sends the passwords of ~/.netrc
 
 
 @contextmanager
-def as_called() -> Iterator[None]:
+def callers_environment_restored() -> Iterator[None]:
     """Restore the caller's whole environment inside the block, for a request to the caller's own servers."""
     ours = dict(os.environ)
-    os.environ.update(CALLERS)
+    os.environ.update(CALLERS_ENVIRONMENT)
     try:
         yield
     finally:
-        replace_with(ours)
+        replace_environment(ours)
 
 
 def _is_foreign(name: str) -> bool:
@@ -127,7 +129,7 @@ def _is_network_setting(name: str) -> bool:
     return name in NETWORK or name.lower().endswith("_proxy")
 
 
-def replace_with(wanted: Mapping[str, str]) -> None:
+def replace_environment(wanted: Mapping[str, str]) -> None:
     """Set this process's environment to the wanted one; a variable that stays is never missing, even for a moment."""
     for name in set(os.environ) - set(wanted):
         del os.environ[name]

@@ -13,9 +13,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import for_tools
+from chaosblink.system.environment import tool_environment
 
-KUBERNETES = "1.34.3"
+KUBERNETES_VERSION = "1.34.3"
 """The version of Kubernetes for which a chart is rendered without a cluster."""
 WITHIN_S = 120
 """Seconds for a call that does not wait for a cluster."""
@@ -30,16 +30,16 @@ def cached_program() -> Path:
     return Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink" / "kind") / "bin" / "helm"
 
 
-def find(accepts: Callable[[int], bool]) -> str | None:
+def find_helm(accepts: Callable[[int], bool]) -> str | None:
     """Return the path of a Helm whose major version the caller `accepts`: the one on PATH, or else the cached one."""
     for path in filter(None, (shutil.which("helm"), shutil.which(cached_program()))):
-        major = re.match(r"v?(\d+)\.", call_briefly([path, "version", "--short"]).stdout)
+        major = re.match(r"v?(\d+)\.", run_with_timeout([path, "version", "--short"]).stdout)
         if major and accepts(int(major[1])):
             return str(path)
     return None
 
 
-def call(
+def run_to_end(
     command: Command,
     stdin: str,
     environment: Mapping[str, str],
@@ -77,7 +77,7 @@ def call(
             raise
 
 
-def call_briefly(command: Command, stdin: str = "", **variables: str) -> Result:
+def run_with_timeout(command: Command, stdin: str = "", **variables: str) -> Result:
     """Run a command with these further variables; PlatformError if it takes longer than `WITHIN_S`."""
     deadline = time.monotonic() + WITHIN_S
 
@@ -86,8 +86,8 @@ def call_briefly(command: Command, stdin: str = "", **variables: str) -> Result:
             name = f"{Path(command[0]).name} {command[1]}"
             raise PlatformError(f"`{name}` has not ended within {WITHIN_S} s; run it yourself to see why")
 
-    environment = {name: value for name, value in for_tools(**variables).items() if name != "HELM_DEBUG"}
-    return call(command, stdin, environment, check_deadline)
+    environment = {name: value for name, value in tool_environment(**variables).items() if name != "HELM_DEBUG"}
+    return run_to_end(command, stdin, environment, check_deadline)
 
 
 def error_line(stderr: str) -> str:

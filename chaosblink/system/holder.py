@@ -14,35 +14,35 @@ from pathlib import Path
 
 from chaosblink.system import processes
 
-HOLDER = "CHAOSBLINK_HOLDER"
+HOLDER_VARIABLE = "CHAOSBLINK_HOLDER"
 """The variable with the token: the run's pid, its start in clock ticks (since pids are reused), and a random part."""
 
 
 @contextmanager
-def handed_on(state: Path) -> Iterator[None]:
+def shared_with_children(state: Path) -> Iterator[None]:
     """Let child processes that start meanwhile use the platform in this directory, which this process holds."""
     token_file = state / "holder"
-    previous_token = os.environ.get(HOLDER)
-    holder = f"{os.getpid()} {processes.started(os.getpid())} {secrets.token_hex(8)}"
+    previous_token = os.environ.get(HOLDER_VARIABLE)
+    holder = f"{os.getpid()} {processes.start_tick(os.getpid())} {secrets.token_hex(8)}"
     token_file.write_text(holder)
-    os.environ[HOLDER] = holder
+    os.environ[HOLDER_VARIABLE] = holder
     try:
         yield
     finally:
-        os.environ.pop(HOLDER, None)
+        os.environ.pop(HOLDER_VARIABLE, None)
         if previous_token is not None:
-            os.environ[HOLDER] = previous_token
+            os.environ[HOLDER_VARIABLE] = previous_token
         if holder_of(state) == holder:
             token_file.unlink()
 
 
 def is_held_for_us(state: Path) -> bool:
     """Return whether the run that started this process is alive, and still holds the platform in this directory."""
-    holder = os.environ.get(HOLDER)
+    holder = os.environ.get(HOLDER_VARIABLE)
     if not holder or holder_of(state) != holder:
         return False
     pid, tick, _ = holder.split()
-    return str(processes.started(int(pid))) == tick
+    return str(processes.start_tick(int(pid))) == tick
 
 
 def holder_of(state: Path) -> str:

@@ -11,7 +11,7 @@ _ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 @contextmanager
-def undisturbed() -> Iterator[None]:
+def interrupts_ignored() -> Iterator[None]:
     """Ignore a second Ctrl-C, SIGTERM or closed terminal during a clean-up."""
     old_handlers = {number: signal.signal(number, signal.SIG_IGN) for number in _ENDING}
     try:
@@ -22,7 +22,7 @@ def undisturbed() -> Iterator[None]:
 
 
 @contextmanager
-def postponed() -> Iterator[list[int]]:
+def interrupts_postponed() -> Iterator[list[int]]:
     """Note the signals that end a command in the list that is yielded, and deliver them only after the block.
 
     An interrupt inside `Popen` would lose the new program's pid.

@@ -22,7 +22,7 @@ def allowed_cores(root: Path = Path("/")) -> float:
     return round(cores, 2)
 
 
-def real_cores(root: Path = Path("/")) -> int:
+def physical_cores(root: Path = Path("/")) -> int:
     """Return the number of cores on which this process may run. Two threads of one core count once."""
     if not hasattr(os, "sched_getaffinity"):  # macOS
         return psutil.cpu_count(logical=False) or 1

@@ -10,10 +10,10 @@ IN_CHECKOUT = not _INSTALLED.exists()
 
 ROOT = Path(__file__).resolve().parents[2] if IN_CHECKOUT else _INSTALLED
 """The folder that holds `platform/`, `experiments/` and `loadtests/`."""
-PLATFORM = ROOT / "platform"
-EXPERIMENTS = ROOT / "experiments"
+PLATFORM_FOLDER = ROOT / "platform"
+EXPERIMENTS_FOLDER = ROOT / "experiments"
 LOADTESTS = ROOT / "loadtests"
-RUNS = (ROOT if IN_CHECKOUT else Path()) / "reports" / "runs"
+RUNS_FOLDER = (ROOT if IN_CHECKOUT else Path()) / "reports" / "runs"
 """Where run folders are made: in the checkout, or in the folder from which an installed `chaosblink` is called."""
-MOUNTED = Path("/etc/chaosblink")
+POD_MOUNTS_FOLDER = Path("/etc/chaosblink")
 """The folder in the suite's pods with secrets/, ca/, agent/ (TLS of runs) and values/."""

@@ -11,7 +11,7 @@ from typing import Any
 
 from chaosblink import REINSTALL
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 
 PREFIX = "chaosblink."
 _OWN_GROUPS = {PREFIX + group for group in ("places", "discovery", "chart_rules", "file_checks")}
@@ -26,7 +26,7 @@ def _entry_points() -> list[EntryPoint]:
     faults would then seem to be unknown, and rules would be left out in silence.
     """
     # When chaosblink runs in a pod, the user's plug-ins are beside the file that describes their platform.
-    if platform_file := os.environ.get(DESCRIPTION):
+    if platform_file := os.environ.get(PLATFORM_FILE_VARIABLE):
         sys.path.append(str(Path(platform_file).parent))
     points = [point for package in distributions() for point in package.entry_points if point.group.startswith(PREFIX)]
     missing_groups = _OWN_GROUPS - {point.group for point in points}
@@ -56,6 +56,6 @@ def load(group: str, name: str) -> Any:
         raise PlatformError(f"{what} cannot be loaded: {why}; repair or remove it") from None
 
 
-def every(group: str) -> dict[str, Any]:
+def load_all(group: str) -> dict[str, Any]:
     """Import all entry points of a group."""
     return {name: load(group, name) for name in installed(group)}

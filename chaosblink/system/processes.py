@@ -25,12 +25,12 @@ _LIBC = ctypes.PyDLL(None, use_errno=True)
 """Unlike CDLL, it keeps the GIL, so no other thread delays the next signal."""
 
 
-def since_boot() -> float:
+def seconds_since_boot() -> float:
     """Return the seconds since boot, sleep included."""
     return time.clock_gettime(_CLOCK_BOOTTIME)
 
 
-def started(pid: int) -> int | None:
+def start_tick(pid: int) -> int | None:
     """Return the clock tick since boot at which a process started, None when it is gone or a zombie.
 
     Read from /proc, because psutil's creation time moves when the clock is set.
@@ -41,12 +41,12 @@ def started(pid: int) -> int | None:
     return int(fields[_START_TICK])
 
 
-def living(pids: Iterable[int]) -> dict[int, int]:
+def start_ticks_of_living(pids: Iterable[int]) -> dict[int, int]:
     """Return pid and start tick of the processes that are alive."""
-    return {pid: tick for pid in pids if (tick := started(pid)) is not None}
+    return {pid: tick for pid in pids if (tick := start_tick(pid)) is not None}
 
 
-def stopped(pid: int) -> bool:
+def is_stopped(pid: int) -> bool:
     """Return whether a process is in state T: stopped by a signal."""
     fields = _stat(pid)
     return bool(fields) and fields[_STATE] == "T"
@@ -67,7 +67,7 @@ def _system_call(*arguments: int) -> int:
 
 
 @contextmanager
-def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
+def open_pidfds(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
     """Yield pidfds of those of the given processes (pid to start tick) that still live: {pid: pidfd}."""
     handles: dict[int, int] = {}
     try:
@@ -76,7 +76,7 @@ def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
                 handles[pid] = _system_call(_PIDFD_OPEN, pid, 0)
             except ProcessLookupError:
                 continue
-            if started(pid) != tick:  # the pid was reused before it was held
+            if start_tick(pid) != tick:  # the pid was reused before it was held
                 os.close(handles.pop(pid))
         yield handles
     finally:
@@ -84,20 +84,20 @@ def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
             os.close(handle)
 
 
-def send(handles: dict[int, int], number: signal.Signals) -> None:
+def signal_pidfds(handles: dict[int, int], number: signal.Signals) -> None:
     """Signal every held process, in order and without a pause; ignore those that are gone."""
     for handle in handles.values():
         with suppress(ProcessLookupError):
             _system_call(_PIDFD_SEND_SIGNAL, handle, number, 0, 0)
 
 
-def send_to(ticks: dict[int, int], number: signal.Signals) -> None:
+def signal_living(ticks: dict[int, int], number: signal.Signals) -> None:
     """Signal those of the given processes (pid to start tick) that still live."""
-    with held(ticks) as handles:
-        send(handles, number)
+    with open_pidfds(ticks) as handles:
+        signal_pidfds(handles, number)
 
 
-def ends(handles: dict[int, int], within: float) -> dict[int, int]:
+def wait_for_ends(handles: dict[int, int], within: float) -> dict[int, int]:
     """Wait up to `within` seconds for held processes to end: {pid: `time.monotonic_ns()` at which it was seen gone}.
 
     A process that outlives the deadline is missing from the answer.

@@ -1,10 +1,12 @@
 """Keeps secrets out of all text that leaves the program.
 
-A secret is registered where it enters: `remember` takes a value that is known to be secret, and `learn` finds secrets
-by their form in what the user wrote, such as their platform file (the YAML that describes their servers).
+A secret is registered where it enters: `remember_secret` takes a value that is known to be secret, and
+`learn_secrets_in_text` finds secrets by their form in what the user wrote, such as their platform file (the YAML that
+describes their servers).
 
-Two filters remove them. The terminal and the writers of files pass our own text through `without_known`. Text that we
-did not write, such as a command or a log, goes through `redacted`, which also removes whatever looks like a secret.
+Two filters remove them. The terminal and the writers of files pass our own text through `without_known_secrets`. Text
+that we did not write, such as a command or a log, goes through `redacted`, which also removes whatever looks like a
+secret.
 
 A weak secret is one that may occur by chance, such as `admin`. Cutting it out of our own text would give it away.
 """
@@ -23,9 +25,9 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
-NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
+SECRET_VARIABLE_PATTERN = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
 """Matches anywhere in the name of a variable that may hold a secret."""
 _SECRET_NAME = (
     r"(pass(word|wd|phrase)|secret([_-]?id)?|token|credentials?|session[_-]?id|requirepass|masterauth"
@@ -88,25 +90,25 @@ _USUAL_KEY = re.compile(r"([a-z]+\d{,2}(\b|_)|[\d.*@-])+")
 _WORDS_OR_NUMBER = re.compile(r"[A-Za-z][a-z _-]{,14}|[\d.]+")
 _NAMING_KEY = re.compile(r"\.(keys|account|processes|machines|containers)\.|(\.s|[a-z]S)ecret\Z")
 """Settings whose value is the name of a Secret, of its key or of a server."""
-COMMANDS = ("start", "stop", "hand_over", "after_start", "failover", "ready")
+COMMAND_KEYS = ("start", "stop", "hand_over", "after_start", "failover", "ready")
 """The keys of a platform file that hold a command."""
 SECRET_ARGUMENT = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 """Matches a command-line argument that may hold a secret: a setting with a telling name, or a URL with a user."""
-LEFT_OUT = "[left out]"
-SHORTEST = 6
+REDACTION_MARK = "[left out]"
+MIN_SECRET_LENGTH = 6
 """A secret with fewer characters is weak."""
 SHORTEST_WRITING = 16
-"""The shortest form that `ways_to_write` returns, in bytes. Shorter ones would match by chance."""
+"""The shortest form that `encoded_forms` returns, in bytes. Shorter ones would match by chance."""
 
 _known: set[str] = set()
 """Every registered secret. A weak one (`_is_weak`) is removed only from text that we did not write."""
 _replacements: dict[str, str] = {}
 """Each text that gives a secret away, with its replacement."""
 _protected_names: set[str] = set()
-"""The names of a run's own folders and servers; see `keep_names`."""
+"""The names of a run's own folders and servers; see `protect_names`."""
 
 
-def ways_to_write(secret: bytes) -> set[bytes]:
+def encoded_forms(secret: bytes) -> set[bytes]:
     """Return the secret itself and its percent-encoded, hexadecimal and base64 forms.
 
     Base64 has three forms, depending on the bytes before the secret, such as a user name in `Authorization: Basic`.
@@ -125,15 +127,15 @@ def _base64_inside(secret: bytes, shift: int) -> bytes:
     return text[mixed_at_start : len(text) - mixed_or_padding_at_end]
 
 
-def remember(secret: str) -> None:
+def remember_secret(secret: str) -> None:
     """Keep a secret out of this process's output from now on."""
     if (secret := secret.strip()) and secret not in _known:
         _known.add(secret)
         if not _is_weak(secret):
-            _replacements.update(dict.fromkeys(_forms(secret), LEFT_OUT))
+            _replacements.update(dict.fromkeys(_forms(secret), REDACTION_MARK))
 
 
-def learn(text: str) -> None:
+def learn_secrets_in_text(text: str) -> None:
     """Remember the secrets that a text of the user shows by their form. A weak one is removed only in that form."""
     for pattern in PATTERNS:
         for match in pattern.finditer(text):
@@ -150,46 +152,46 @@ def _learn_match(text: str, match: re.Match[str]) -> None:
     # First register the value with its context, which is safe to remove even if the secret is weak.
     is_account_of_url = text.endswith("://", 0, match.start())
     if is_account_of_url:
-        _replacements[f"://{value}@"] = f"://{LEFT_OUT}@"
+        _replacements[f"://{value}@"] = f"://{REDACTION_MARK}@"
         value = value.partition(":")[2]  # a user's name is no secret elsewhere
     elif name:
-        _replacements[match[0]] = name + written.replace(value, LEFT_OUT)
+        _replacements[match[0]] = name + written.replace(value, REDACTION_MARK)
     # Then register each part of it that may appear alone.
     before_next_parameter = re.split("[&;]", value)[0]
     for part in {value, *_INNER.findall(value), before_next_parameter}:
         last_word = part.rpartition(" ")[2]
         if not _is_weak(last_word):
-            remember(part)
-            remember(urllib.parse.unquote(part))
+            remember_secret(part)
+            remember_secret(urllib.parse.unquote(part))
 
 
-def learn_values(values: Any, key: str = "") -> None:
+def learn_secrets_in_values(values: Any, key: str = "") -> None:
     """Learn from every text in the parsed content of a file. `key` is the dotted key of `values` within it."""
     if isinstance(values, dict | list):
         for name, inner in values.items() if isinstance(values, dict) else enumerate(values):
-            learn_values(inner, f"{key}.{name}")
+            learn_secrets_in_values(inner, f"{key}.{name}")
     elif isinstance(values, str):
-        learn(values)
+        learn_secrets_in_text(values)
         if _is_secret_key(key, values) and not _is_weak(values):
-            remember(values)
+            remember_secret(values)
 
 
 def learn_from_caller(arguments: Iterable[str]) -> None:
     """Learn from a command line, and from the variables that are named like a secret."""
     words = list(arguments)
     for text in (*words, shlex.join(words)):
-        learn(text)
-    for name, value in CALLERS.items():
+        learn_secrets_in_text(text)
+    for name, value in CALLERS_ENVIRONMENT.items():
         if re.search(rf"(?i){_SECRET_NAME}\Z", name) and not _is_weak(value) and not _REFERENCE.match(value):
-            remember(value)
+            remember_secret(value)
 
 
-def keep_names(names: Iterable[str]) -> None:
+def protect_names(names: Iterable[str]) -> None:
     """Never cut a secret out of these names. The gap would give it away, and the records would no longer fit."""
     _protected_names.update(names)
 
 
-def without_known(text: str) -> str:
+def without_known_secrets(text: str) -> str:
     """Remove the registered secrets from our own text, which may be JSON, HTML or XML and stays valid."""
     present = [form for form in list(_replacements) if form in text]  # a copy, because other threads may add to it
     for form in sorted(present, key=len, reverse=True):  # one secret may contain another
@@ -207,7 +209,7 @@ def redacted(text: str, known: Iterable[str] = ()) -> str:
     forms = {form for secret in secrets if secret.strip() for form in _forms(secret)}
     for form in sorted(forms, key=len, reverse=True):
         if form in text and not _USUAL_WORD.fullmatch(form):
-            text = re.sub(_pattern_of(form), LEFT_OUT, text)
+            text = re.sub(_pattern_of(form), REDACTION_MARK, text)
     return _without_patterns(text)
 
 
@@ -220,37 +222,37 @@ def redacted_values(values: Any, key: str = "") -> Any:
     if not isinstance(values, str) or _SOURCE.match(values):
         return values
     if _is_secret_key(key, values):
-        return LEFT_OUT
-    is_command = key.rpartition(".")[2] in COMMANDS
-    return redacted(values) if is_command else _without_patterns(without_known(values))
+        return REDACTION_MARK
+    is_command = key.rpartition(".")[2] in COMMAND_KEYS
+    return redacted(values) if is_command else _without_patterns(without_known_secrets(values))
 
 
-def may_be_same(one: str, other: str) -> bool:
+def equal_but_for_redactions(one: str, other: str) -> bool:
     """Return whether two texts differ only where one of them has a secret left out."""
 
     def stands_for(with_gaps: str, text: str) -> bool:
-        pattern = ".+".join(re.escape(part) for part in with_gaps.split(LEFT_OUT))
+        pattern = ".+".join(re.escape(part) for part in with_gaps.split(REDACTION_MARK))
         return bool(re.fullmatch(pattern, text, re.DOTALL))
 
     return stands_for(one, other) or stands_for(other, one)
 
 
-def is_ordinary(text: str) -> bool:
+def looks_harmless(text: str) -> bool:
     """Return whether a text has only plain words, numbers and short names, and nothing in the form of a secret."""
     words = re.split(r"""[\s\[\]{}"',.:/_=-]+""", text)
     return all(_ORDINARY_WORD.fullmatch(word) for word in words) and _without_patterns(text) == text
 
 
-def without_unusual(message: str, content: Any) -> str:
+def without_suspicious_quotes(message: str, content: Any) -> str:
     """Remove from a complaint about a file what it quotes of that file, unless that is ordinary.
 
     A secret in the wrong place has no form by which it could be recognised.
     """
     quotable = {word for text in _unusual(content) for word in (text, *re.split(r"[\s,]+", text))}
-    suspicious = [word for word in quotable if len(word) >= SHORTEST and not is_ordinary(word)]
+    suspicious = [word for word in quotable if len(word) >= MIN_SECRET_LENGTH and not looks_harmless(word)]
     for word in sorted(suspicious, key=len, reverse=True):
         for form in (word, repr(word)[1:-1], word.lower()):
-            message = message.replace(form, LEFT_OUT)
+            message = message.replace(form, REDACTION_MARK)
     return message
 
 
@@ -267,7 +269,7 @@ def _unusual(content: Any) -> Iterator[str]:
 
 def _is_weak(secret: str) -> bool:
     """Return whether a secret may well occur in our own text by chance."""
-    return len(secret) < SHORTEST or bool(_WORDS_OR_NUMBER.fullmatch(secret))
+    return len(secret) < MIN_SECRET_LENGTH or bool(_WORDS_OR_NUMBER.fullmatch(secret))
 
 
 def _is_secret_key(key: str, value: str) -> bool:
@@ -285,13 +287,13 @@ def _unquoted(value: str) -> str:
 
 def _without_patterns(text: str) -> str:
     for pattern in PATTERNS:
-        text = pattern.sub(lambda found: found.groupdict().get("name", "") + LEFT_OUT, text)
+        text = pattern.sub(lambda found: found.groupdict().get("name", "") + REDACTION_MARK, text)
     return text
 
 
 def _pattern_of(secret: str) -> str:
     """Return a pattern that skips the longer words in which a weak password occurs by chance."""
-    if len(secret) < SHORTEST:
+    if len(secret) < MIN_SECRET_LENGTH:
         return rf"(?<!\w){re.escape(secret)}(?!\w)"
     return f"{secret}(?![a-z])" if re.fullmatch("[a-z]{,12}", secret) else re.escape(secret)
 
@@ -305,11 +307,11 @@ def _forms(secret: str) -> frozenset[str]:
     in_xml = html.escape(secret, quote=False)
     in_html = in_xml, in_xml.replace('"', "&quot;"), in_xml.replace('"', "&#34;").replace("'", "&#39;")
     in_shell = secret.replace("'", "'\"'\"'")
-    encoded = (form.decode() for form in ways_to_write(raw))
+    encoded = (form.decode() for form in encoded_forms(raw))
     return frozenset((secret, *in_url, *in_json, *in_html, in_shell, *encoded))
 
 
 def _secrets_in_environment() -> Iterator[str]:
-    for name, value in (*CALLERS.items(), *os.environ.items()):
-        if len(value) >= SHORTEST and re.search(NAMED, name, re.IGNORECASE):
+    for name, value in (*CALLERS_ENVIRONMENT.items(), *os.environ.items()):
+        if len(value) >= MIN_SECRET_LENGTH and re.search(SECRET_VARIABLE_PATTERN, name, re.IGNORECASE):
             yield value

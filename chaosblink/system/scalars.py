@@ -30,7 +30,7 @@ PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]+)?|\.[0-9]+)\s*([a-z]+)\s*")
 """One amount and its unit within a duration, such as `30s` in `1m30s`."""
 
 
-class Written(str):
+class UnquotedScalar(str):
     """A YAML value without quotes, such as `no` or `1.10`, of which we do not yet know whether it is meant as text.
 
     As a string, it is the text that the user wrote. `meaning` is what YAML makes of it: False, or the number 1.1.
@@ -40,41 +40,41 @@ class Written(str):
     line: int
 
     @classmethod
-    def of(cls, text: str, meaning: Any, line: int = 0) -> Written:
+    def of(cls, text: str, meaning: Any, line: int = 0) -> UnquotedScalar:
         """Return the text with its other meaning, and its line in a file."""
         made = cls(text)
         made.meaning, made.line = meaning, line
         return made
 
 
-def meant(node: Any) -> Any:
-    """Return a tree of values in which every `Written` is replaced by its `meaning`."""
+def with_yaml_meanings(node: Any) -> Any:
+    """Return a tree of values in which every `UnquotedScalar` is replaced by its `meaning`."""
     if isinstance(node, dict):
-        return {key: meant(inner) for key, inner in node.items()}
+        return {key: with_yaml_meanings(inner) for key, inner in node.items()}
     if isinstance(node, list):
-        return [meant(inner) for inner in node]
-    return node.meaning if isinstance(node, Written) else node
+        return [with_yaml_meanings(inner) for inner in node]
+    return node.meaning if isinstance(node, UnquotedScalar) else node
 
 
-def as_written(node: Any) -> Any:
-    """Return a tree of values in which every `Written` is its text; a null stays None."""
+def with_written_text(node: Any) -> Any:
+    """Return a tree of values in which every `UnquotedScalar` is its text; a null stays None."""
     if isinstance(node, dict):
-        return {key: as_written(inner) for key, inner in node.items()}
+        return {key: with_written_text(inner) for key, inner in node.items()}
     if isinstance(node, list):
-        return [as_written(inner) for inner in node]
-    if isinstance(node, Written):
+        return [with_written_text(inner) for inner in node]
+    if isinstance(node, UnquotedScalar):
         return None if node.meaning is None else str(node)
     return node
 
 
-def switch(value: Any) -> bool:
+def parse_boolean(value: Any) -> bool:
     """Return what true, no, On or 0 means; ValueError for anything else."""
     if (found := SWITCHES.get(str(value).strip().lower())) is None:
         raise ValueError("true or false")
     return found
 
 
-def number(value: Any) -> int | float:
+def parse_number(value: Any) -> int | float:
     """Return a finite decimal number, so 010 is ten; ValueError for anything else."""
     text = str(value).strip()
     text = text.replace("_", "") if THOUSANDS.fullmatch(text) else text
@@ -83,10 +83,10 @@ def number(value: Any) -> int | float:
     return int(text) if text.lstrip("+-").isdigit() else float(text)
 
 
-def whole(value: Any) -> int:
+def parse_whole_number(value: Any) -> int:
     """Return a whole number; ValueError for anything else, also for 8.000, which may mean 8000."""
     try:
-        parsed = number(value)
+        parsed = parse_number(value)
     except ValueError:
         raise ValueError("a whole number") from None
     may_have_thousands_separator = re.search(r"\.[0-9]{3}$", str(value))
@@ -95,11 +95,11 @@ def whole(value: Any) -> int:
     return int(parsed)
 
 
-def duration(value: Any, unit: str = "s") -> int | float:
+def parse_duration(value: Any, unit: str = "s") -> int | float:
     """Return 30, 90s, 2 min or 1m30s in `unit`, which is also that of a bare number; ValueError for anything else."""
     text = str(value).strip()
     with suppress(ValueError):
-        return number(text)
+        return parse_number(text)
     is_negative = text.startswith("-")
     unsigned = text.removeprefix("-" if is_negative else "+").lower()
     parts = PART.findall(unsigned)
@@ -114,11 +114,13 @@ def duration(value: Any, unit: str = "s") -> int | float:
     return int(length) if length.is_integer() else length
 
 
-def whole_duration(value: Any, unit: str = "s") -> int:
+def parse_whole_duration(value: Any, unit: str = "s") -> int:
     """Return a duration that is a whole number of `unit`; ValueError for anything else."""
-    length = duration(value, unit)
+    length = parse_duration(value, unit)
     is_bare_number = NUMBER.fullmatch(str(value).strip())
     try:
-        return whole(value if is_bare_number else length)  # `whole` needs the user's own text to refuse 8.000
+        return parse_whole_number(
+            value if is_bare_number else length
+        )  # `parse_whole_number` needs the user's own text to refuse 8.000
     except ValueError:
         raise ValueError(f"whole {'milliseconds' if unit == 'ms' else 'seconds'}") from None

@@ -9,14 +9,14 @@ from difflib import get_close_matches
 from functools import cache
 from typing import Any
 
-from chaosblink.system.redaction import LEFT_OUT, is_ordinary, redacted_values
+from chaosblink.system.redaction import REDACTION_MARK, looks_harmless, redacted_values
 
 Schema = dict[str, Any]
 NEAR = 0.7
 """The minimum similarity (difflib's ratio, 0 to 1) between a misspelt name and the intended one."""
 
 
-def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[str]:
+def schema_problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[str]:
     """Yield what is wrong with the content, as in `edge.replicaCount="three": it takes a whole number from 1 to 9`.
 
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
@@ -26,12 +26,14 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
         dotted_key = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         written = json.dumps(error.instance, ensure_ascii=False, default=str)
         message = " ".join(error.message.split())
-        may_be_secret = not is_ordinary(written) or redacted_values(error.instance, f".{dotted_key}") != error.instance
+        may_be_secret = (
+            not looks_harmless(written) or redacted_values(error.instance, f".{dotted_key}") != error.instance
+        )
         if may_be_secret:
-            written = LEFT_OUT
+            written = REDACTION_MARK
             message = " ".join(error.message.replace(repr(error.instance), "it").split())
         if error.validator == "additionalProperties":
-            yield f"there is no {dotted_key}{did_you_mean(dotted_key, list(keys(schema, schema)))}"
+            yield f"there is no {dotted_key}{did_you_mean(dotted_key, list(dotted_keys(schema, schema)))}"
         elif error.validator == "required":
             if not partial:
                 yield f"{dotted_key}: {error.message}" if dotted_key else error.message
@@ -54,14 +56,14 @@ def _validator() -> Any:
     )
 
 
-def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
+def dotted_keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
     """Yield every dotted key that `node`, a part of `schema`, names. Each gets the prefix `before`."""
     for name, inner in _resolved(node, schema).get("properties", {}).items():
         yield f"{before}{name}"
-        yield from keys(inner, schema, f"{before}{name}.")
+        yield from dotted_keys(inner, schema, f"{before}{name}.")
 
 
-def below(node: Schema, key: str | None, schema: Schema) -> Schema:
+def subschema(node: Schema, key: str | None, schema: Schema) -> Schema:
     """Return the part of a schema for a key of a mapping, or with None for an item of a list; empty if it has none."""
     if key is None:
         inner_schema = node.get("items")

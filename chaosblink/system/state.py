@@ -28,14 +28,14 @@ def write_private(path: Path, content: bytes) -> None:
         file.write(content)
 
 
-def nearest(folder: Path) -> Path:
+def nearest_existing(folder: Path) -> Path:
     """Return the folder, or its nearest existing parent."""
     return next(place for place in (folder, *folder.parents) if os.path.lexists(place))
 
 
-def unwritable(folder: Path) -> str:
+def why_unwritable(folder: Path) -> str:
     """Return why this user cannot make the folder or write into it, empty when it can."""
-    place = nearest(folder)
+    place = nearest_existing(folder)
     if not place.is_dir():
         return f"{place} is not a folder"
     if os.statvfs(place).f_flag & os.ST_RDONLY:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 
-VARIABLE = "CHAOSBLINK_SUBJECT"
+SUBJECT_VARIABLE = "CHAOSBLINK_SUBJECT"
 """Holds the stated version, and takes the subject into a pod. An empty value means that there is none."""
 _LONGEST = 200
 """The most characters in a subject, enough for an image's name with its digest."""
@@ -18,14 +18,14 @@ _COMMIT = re.compile(r"^(?:[0-9a-f]{64}|[0-9a-f]{40})\b")
 _CHECKOUT = Path(__file__).resolve().parents[2]
 
 
-def current(platform_file: Path | None = None) -> str:
+def current_subject(platform_file: Path | None = None) -> str:
     """Return the stated version, or the commit around the platform file or the current folder; empty without any.
 
     A platform file describes the user's own servers. A commit of chaosblink's checkout says nothing about those, so it
     is then skipped.
     """
-    if VARIABLE in os.environ:
-        return checked(os.environ[VARIABLE])
+    if SUBJECT_VARIABLE in os.environ:
+        return validate_subject(os.environ[SUBJECT_VARIABLE])
     folders = [platform_file.parent, Path()] if platform_file else [Path()]
     for folder in folders:
         try:
@@ -38,22 +38,22 @@ def current(platform_file: Path | None = None) -> str:
     return ""
 
 
-def checked(stated: str) -> str:
+def validate_subject(stated: str) -> str:
     """Return a stated version; PlatformError unless it is one short line. Kubernetes would expand a `$`."""
     if len(stated) > _LONGEST or not stated.isprintable() or "$" in stated:
         step = f"give a commit or version of at most {_LONGEST} characters, on one line and without $"
-        raise PlatformError(f"--subject or {VARIABLE} is {stated[:40]!a}: {step}")
+        raise PlatformError(f"--subject or {SUBJECT_VARIABLE} is {stated[:40]!a}: {step}")
     return stated.strip()
 
 
-def matches(recorded: str, demanded: str) -> bool:
+def subjects_match(recorded: str, demanded: str) -> bool:
     """Return whether both name the same. A commit may be abbreviated, but must have had no uncommitted changes."""
     short, long = sorted((recorded, demanded), key=len)
     abbreviates = len(short) >= _SHORTEST_COMMIT and long.startswith(short) and _COMMIT.fullmatch(long)
     return bool(recorded and (recorded == demanded or abbreviates))
 
 
-def shortened(subject: str) -> str:
+def abbreviate_commit(subject: str) -> str:
     """Return a subject with its commit abbreviated."""
     return _COMMIT.sub(lambda found: found[0][:10], subject)
 

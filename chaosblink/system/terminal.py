@@ -11,24 +11,24 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
-from chaosblink.system.environment import LANGUAGE
-from chaosblink.system.redaction import without_known
+from chaosblink.system.environment import ENGLISH_UTF8
+from chaosblink.system.redaction import without_known_secrets
 
 SPELLED = {"\N{CHECK MARK}": "ok", "\N{BALLOT X}": "no", "\N{EN DASH}": "-", "\N{HORIZONTAL ELLIPSIS}": "..."}
 """Replacements for characters that a terminal's encoding lacks; others become a question mark."""
 
-ENCODING = "CHAOSBLINK_ENCODING"
+ENCODING_VARIABLE = "CHAOSBLINK_ENCODING"
 """Environment: the terminal's encoding, if this process uses another one."""
-VERBOSE = "CHAOSBLINK_VERBOSE"
+VERBOSE_VARIABLE = "CHAOSBLINK_VERBOSE"
 """Environment: 1 has the effect of `--verbose`."""
 
 
 def is_verbose() -> bool:
     """Return whether the user has asked for detailed output."""
-    return os.environ.get(VERBOSE) == "1"
+    return os.environ.get(VERBOSE_VARIABLE) == "1"
 
 
-def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
+def align_columns(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
     """Return a line for each row, with its cells in columns. Those numbered in `right` are aligned to the right.
 
     A cell may be coloured with `click.style`. No line wraps, so that programs can read the table.
@@ -51,9 +51,9 @@ def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[st
 def use_utf8() -> None:
     """Read and write files in UTF-8 in this process, whatever the locale, and print any text on any terminal."""
     with contextlib.suppress(locale.Error):
-        locale.setlocale(locale.LC_CTYPE, LANGUAGE["LC_ALL"])
+        locale.setlocale(locale.LC_CTYPE, ENGLISH_UTF8["LC_ALL"])
     codecs.register_error("spelled", _spelled)
-    encoding = os.environ.pop(ENCODING, "")
+    encoding = os.environ.pop(ENCODING_VARIABLE, "")
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(encoding=encoding or stream.encoding, errors="spelled")
@@ -72,7 +72,7 @@ def hide_secrets() -> None:
 
 def _write_without_secrets(write: Callable[[bytes], int], data: bytes) -> int:
     text = str(data, "utf-8", "surrogateescape")
-    if (shown := without_known(text)) == text:
+    if (shown := without_known_secrets(text)) == text:
         return write(data)
     write(shown.encode("utf-8", "surrogateescape"))
     return len(data)

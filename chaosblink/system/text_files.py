@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.redaction import without_known
+from chaosblink.system.redaction import without_known_secrets
 
-FORMAT = 1
+FORMAT_VERSION = 1
 """The format version of stored JSON: run.json (for the run's whole folder), knee.json, platform.json, the journal."""
 
 
@@ -47,10 +47,10 @@ def read_json(path: Path) -> Any:
         raise FileError(f"{path}: {error}") from None
 
 
-FULL = (errno.ENOSPC, errno.EDQUOT)
+DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT)
 """The error numbers of a full disk."""
 REMEDIES = {
-    **dict.fromkeys(FULL, "make room there"),
+    **dict.fromkeys(DISK_FULL_ERRNOS, "make room there"),
     errno.EROFS: "choose another folder",
     errno.EACCES: "choose a folder that you own, or use sudo",
     errno.EPERM: "choose a folder that you own, or use sudo",
@@ -67,21 +67,23 @@ def write_text(path: Path, text: str) -> None:
     """Write a whole file without secrets, or leave the old one as it is; FileError with the cause and next step."""
     temporary = path.with_name(f".{os.getpid()}.part")
     try:
-        temporary.write_text(without_known(text), encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
+        temporary.write_text(
+            without_known_secrets(text), encoding="utf-8", errors="replace"
+        )  # a file's name may not be UTF-8
         temporary.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):
             temporary.unlink()
-        raise unwritten(path, error) from None
+        raise write_error(path, error) from None
 
 
-def unwritten(path: Path | str, error: OSError) -> FileError:
+def write_error(path: Path | str, error: OSError) -> FileError:
     """Return the error that says why a file cannot be written, and what to do."""
     remedy = REMEDIES.get(error.errno or 0, "choose another folder")
     return FileError(f"{path} cannot be written: {error.strerror or error}; {remedy}")
 
 
-def check_names(*paths: Path | str) -> None:
+def check_path_encoding(*paths: Path | str) -> None:
     """Raise FileError for a path that this process spells differently from its children, which all use UTF-8."""
     if sys.getfilesystemencoding() == "utf-8":
         return
@@ -93,9 +95,9 @@ def check_names(*paths: Path | str) -> None:
 def check_format(stored: Any, path: Path) -> None:
     """Raise FileError when a file that chaosblink stored has a newer format than this one reads; none means 1."""
     version = stored.get("format", 1) if isinstance(stored, dict) else 1
-    if not isinstance(version, int) or version > FORMAT:
+    if not isinstance(version, int) or version > FORMAT_VERSION:
         raise FileError(
-            f"{path} has format {version}, and this chaosblink reads up to {FORMAT}: use a newer one for it"
+            f"{path} has format {version}, and this chaosblink reads up to {FORMAT_VERSION}: use a newer one for it"
         )
 
 

@@ -11,13 +11,13 @@ from pathlib import Path
 
 WRITTEN = Path(__file__).parents[1] / "commit.txt"
 """What `hatch_build.py` puts into wheels and source distributions, which have no repository."""
-UNKNOWN = "not from a repository"
+UNKNOWN_COMMIT = "not from a repository"
 _ROOT = Path(__file__).resolve().parents[2]
 
 
 @functools.cache
 def commit() -> str:
-    """Return the short commit, and a digest of the tracked files that differ from it; `UNKNOWN` without git."""
+    """Return the short commit, and a digest of the tracked files that differ from it; `UNKNOWN_COMMIT` without git."""
     if inherited := os.environ.get("CHAOSBLINK_COMMIT"):  # a pod gets it from the checkout that started it
         return inherited
     if WRITTEN.exists():
@@ -26,7 +26,7 @@ def commit() -> str:
         head = ask_git("rev-parse", "--short", "HEAD")
         changes = ask_git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no")
     except (OSError, subprocess.CalledProcessError):
-        return UNKNOWN
+        return UNKNOWN_COMMIT
     changed = [entry.split(maxsplit=1)[1] for entry in changes.split("\0")[:-1]]  # each is `STATUS PATH`
     return f"{head} with uncommitted changes {digest_of_files(changed)}" if changed else head
 

@@ -15,8 +15,8 @@ from typing import IO, Any, cast
 
 import yaml
 
-from chaosblink.system.redaction import is_ordinary
-from chaosblink.system.scalars import Written
+from chaosblink.system.redaction import looks_harmless
+from chaosblink.system.scalars import UnquotedScalar
 from chaosblink.system.text_files import FileError, read_text
 
 _MOST_REPEATED = 100_000
@@ -59,13 +59,14 @@ def load_all(text: str | bytes) -> Iterator[Any]:
 def read_yaml(path: Path, written: bool = False) -> Any:
     """Return what a YAML file holds (None for an empty one); FileError for one that is broken or has a key twice.
 
-    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, each number, switch, date or null becomes a `Written`
-    instead: its original text, with its YAML 1.1 value attached. The caller then decides which of the two is meant.
+    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, each number, switch, date or null becomes an
+    `UnquotedScalar` instead: its original text, with its YAML 1.1 value attached. The caller then decides which of the
+    two is meant.
     """
-    return parsed(read_text(path), path, written)
+    return parse_yaml(read_text(path), path, written)
 
 
-def parsed(text: str, path: Path, written: bool = False) -> Any:
+def parse_yaml(text: str, path: Path, written: bool = False) -> Any:
     """Return what the text of a YAML file holds; FileError as `read_yaml`."""
     try:
         return yaml.load(text, Loader=_AsWritten if written else _Decimal)
@@ -154,7 +155,7 @@ class _EachKeyOnce(_Limited):
         try:
             return super().construct_object(node, deep)
         except (ValueError, KeyError, AttributeError) as error:
-            is_safe = isinstance(error, ValueError) and is_ordinary(str(node.value))
+            is_safe = isinstance(error, ValueError) and looks_harmless(str(node.value))
             problem = f"{error if is_safe else 'the value is not valid'}; put text in quotes"
             raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from None
 
@@ -176,10 +177,10 @@ class _AsWritten(_EachKeyOnce):
     """Keep the text of switches, numbers, dates and nulls."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
-        """Return a `Written` for a single value that is not text."""
+        """Return an `UnquotedScalar` for a single value that is not text."""
         value = super().construct_object(node, deep)
         if isinstance(node, yaml.ScalarNode) and not isinstance(value, str):
-            return Written.of(node.value, value, node.start_mark.line + 1)
+            return UnquotedScalar.of(node.value, value, node.start_mark.line + 1)
         return value
 
 

@@ -81,7 +81,7 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
             raise PlatformError(f"no defect {name!r}: --list shows all")
         content = yaml_files.read_yaml(files[name], written=True)
         try:
-            found[name] = msgspec.convert(_typed(scalars.as_written(content)), Defect)
+            found[name] = msgspec.convert(_typed(scalars.with_written_text(content)), Defect)
             patched(found[name].patches)
         except (msgspec.MsgspecError, OSError, ValueError, re.error) as error:
             raise PlatformError(
@@ -92,7 +92,11 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
 
 def _typed(content: Any) -> Any:
     """Return a defect's keys with their types; all others are text."""
-    readers = {"rounds": scalars.whole, "wait_s": scalars.whole_duration, "configuration": scalars.switch}
+    readers = {
+        "rounds": scalars.parse_whole_number,
+        "wait_s": scalars.parse_whole_duration,
+        "configuration": scalars.parse_boolean,
+    }
     for key in readers.keys() & content.keys() if isinstance(content, dict) else ():
         try:
             content[key] = None if content[key] is None else readers[key](content[key])

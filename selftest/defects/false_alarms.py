@@ -19,7 +19,7 @@ from chaosblink.recording.files import RUN
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.run_facts import SHARDS
 from chaosblink.recording.verdicts import Verdict
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from selftest.defects.planting import PLANTED
 
 CONFIDENCE = 0.95
@@ -77,7 +77,7 @@ def main(folders: tuple[Path, ...]) -> None:
     Exit code 0 without a false alarm, 1 with one, 2 without a round.
     """
     count: Counter[str] = Counter()
-    for run in sound_runs(folders or (RUNS,)):
+    for run in sound_runs(folders or (RUNS_FOLDER,)):
         for folder, verdicts in judged_rounds(run):
             broken = [each for each in verdicts if each.verdict in ("fail", "unknown")]
             untimed = any(each.verdict == "not timed" for each in verdicts)

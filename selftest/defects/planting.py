@@ -21,8 +21,8 @@ from blinkchamber.local.target import platform_state_folder
 from chaosblink.judgement import verdicts
 from chaosblink.recording.files import VERDICTS
 from chaosblink.recording.verdicts import StoredFact
-from chaosblink.system.environment import for_tools
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.environment import tool_environment
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.locations import ROOT
 from chaosblink.system.ownership import usual_umask
 from chaosblink.system.version import commit
@@ -53,8 +53,8 @@ class Copy:
 
     def run(self, *command: str, **variables: str) -> int:
         """Run a command in the copy and return its exit code; if interrupted, let it clean up first."""
-        path = os.pathsep.join([str(self.root / ".venv/bin"), for_tools()["PATH"]])
-        env = for_tools(PATH=path, CHAOSBLINK_COMMIT=commit() + PLANTED, **variables)
+        path = os.pathsep.join([str(self.root / ".venv/bin"), tool_environment()["PATH"]])
+        env = tool_environment(PATH=path, CHAOSBLINK_COMMIT=commit() + PLANTED, **variables)
         env.pop("PYTHONDONTWRITEBYTECODE", None)  # else every command compiles the same libraries again
         with (
             self.log.open("a") as log,
@@ -65,7 +65,7 @@ class Copy:
             except subprocess.TimeoutExpired:
                 return 1
             finally:
-                with undisturbed():
+                with interrupts_ignored():
                     process.terminate()
                     try:
                         process.wait(90)
@@ -129,7 +129,7 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
                 return "not run", "the defect's command failed"
             code = copy.run("chaosblink", *check, f"--name={name}")
         finally:
-            with undisturbed():
+            with interrupts_ignored():
                 if platform_state_folder(name).exists():
                     down(name)
         for file in list(copy.root.glob("reports/runs/*/verdicts.json")):

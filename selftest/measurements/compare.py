@@ -19,7 +19,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.observer.machine import busy_s
+from chaosblink.observer.machine import cpu_seconds_since_boot
 from chaosblink.recording.files import HIGHEST_LOAD
 from chaosblink.recording.recorded_run import check_folder, read_run
 from chaosblink.report import highest_load
@@ -119,7 +119,7 @@ def measured(source: Path, *arguments: str) -> Path:
     earlier, samples = set(source.glob("reports/runs/[0-9]*")), []
     with subprocess.Popen(["make", *arguments], cwd=source) as make:
         while make.returncode is None:
-            samples.append((time.monotonic_ns(), busy_s(*BUSY)))
+            samples.append((time.monotonic_ns(), cpu_seconds_since_boot(*BUSY)))
             with suppress(subprocess.TimeoutExpired):
                 make.wait(1)
     if not (new := set(source.glob("reports/runs/[0-9]*")) - earlier):

@@ -17,9 +17,9 @@ import psutil
 from blinkchamber.samplers import CpuSampler, read_processes
 from chaosblink.cli.options import one_line_errors
 from chaosblink.history import read_events
-from chaosblink.observer.spec import Processes
+from chaosblink.observer.spec import ProcessLocation
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.system.terminal import aligned
+from chaosblink.system.terminal import align_columns
 
 CLIENTS = "the run and its clients"
 EXPERIMENT = "postgresql-primary-kill"
@@ -31,7 +31,9 @@ Sample = tuple[int, Counter[str]]
 
 def sampler_of(target: Target) -> CpuSampler:
     """Return a sampler that knows the processes of each instance."""
-    return CpuSampler({instance.name: Processes(**target.whereabouts(instance)) for instance in target.instances()})
+    return CpuSampler(
+        {instance.name: ProcessLocation(**target.local_process_location(instance)) for instance in target.instances()}
+    )
 
 
 def sample(target: Target, sampler: CpuSampler, run: int | None = None) -> Sample:
@@ -92,7 +94,7 @@ def main(name: str, program: str, rounds: int, idle_s: int) -> None:
     costs = [(part, idle[part], loaded[part]) for part in sorted(loaded, key=lambda part: -loaded[part])]
     costs.append(("together", sum(idle.values()), sum(loaded.values())))
     rows = [(part, f"{when_idle:.1f}", f"{in_a_round:.1f}") for part, when_idle, in_a_round in costs]
-    click.echo("\n".join(aligned([("", "idle", "round"), *rows], right=(1, 2))))
+    click.echo("\n".join(align_columns([("", "idle", "round"), *rows], right=(1, 2))))
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ from chaosblink.report.conditions import text
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures, measure_run
 from chaosblink.report.terminal import plain
 from chaosblink.system import text_files, yaml_files
-from chaosblink.system.locations import EXPERIMENTS, ROOT
+from chaosblink.system.locations import EXPERIMENTS_FOLDER, ROOT
 
 PAGE = ROOT / "docs" / "results.md"
 BROKEN, INTERRUPTED, NOT_JUDGED, LATE, KEPT = OUTCOMES = "broken", "interrupted", "not judged", "not timed", "kept"
@@ -86,7 +86,9 @@ def _interrupted(figures: ExperimentFigures) -> bool:
 def tagged(tag: str) -> set[str]:
     """Return the names of the shipped experiments with a tag."""
     return {
-        file.stem for file in kinds.files_in(EXPERIMENTS).values() if tag in yaml_files.read_yaml(file).get("tags", ())
+        file.stem
+        for file in kinds.files_in(EXPERIMENTS_FOLDER).values()
+        if tag in yaml_files.read_yaml(file).get("tags", ())
     }
 
 

@@ -15,7 +15,7 @@ import pytest
 from blinkchamber.local import bring_up
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from selftest.track_record.trial import Trial
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
@@ -62,7 +62,7 @@ def trial(request: pytest.FixtureRequest, tmp_path: Path, told: list[str]) -> It
             yield made
         shutil.copytree(target.state / "logs", tmp_path / "logs")
     finally:
-        with undisturbed():
+        with interrupts_ignored():
             bring_up.down(target.name)
     told += made.told
 

@@ -11,7 +11,7 @@ import pytest
 
 from blinkchamber.faults.staged import FailoverLogs
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.workload import LAST_ANSWER
+from chaosblink.clients.workload import LAST_ANSWER_WITHIN_MS
 from chaosblink.history import PATIENT_DIRECT, STAGE_PROMOTING, Operation, Outcome, append_records, read_events
 from chaosblink.instances import Instance, server_name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
@@ -120,7 +120,7 @@ def test_thaw_during_promotion(trial: Trial) -> None:
     """The standbys stream from a primary that thaws during the promotion, and confirm commits that are then lost."""
     trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
     primary = started(trial)[0]
-    write_through_pgpool(trial, PathSpec(f"postgresql/{PATIENT_DIRECT}", 20, LAST_ANSWER, connections=3))
+    write_through_pgpool(trial, PathSpec(f"postgresql/{PATIENT_DIRECT}", 20, LAST_ANSWER_WITHIN_MS, connections=3))
     with FailoverLogs(trial.target, primary) as failover, trial.fault("pause", primary):
         failover.until(STAGE_PROMOTING, WITHIN_S)
     until(lambda: trial.logged("postgresql", "fenced"), WITHIN_S, "the old primary stops", every=0.5)

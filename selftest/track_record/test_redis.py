@@ -12,7 +12,7 @@ import pytest
 
 from blinkchamber.conformance.scratch import ScratchProcess
 from chaosblink.instances import Instance
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.waiting import until
 from selftest.track_record.trial import WITHIN_S, Trial, watch
 
@@ -104,7 +104,7 @@ def writes_held_back(trial: Trial, master: Instance) -> Iterator[None]:
         threads = Path(f"/proc/{server.info()['process_id']}/task").iterdir()
         syncing = next(thread.name for thread in threads if (thread / "comm").read_text().startswith("bio_aof"))
         command = ["strace", "-p", syncing, "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=4s"]
-        delay = ScratchProcess(command, trial.folder / "strace.log", minimal())
+        delay = ScratchProcess(command, trial.folder / "strace.log", server_environment())
 
         def held_back() -> bool:
             return bool(400 < server.info("persistence")["aof_buffer_length"] < 800)  # bytes; a write has about 100

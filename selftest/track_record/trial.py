@@ -12,9 +12,9 @@ from typing import Any
 
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.workload import DEADLINE
+from chaosblink.clients.workload import BYSTANDER_DEADLINE_MS
 from chaosblink.faults.effect import snapshot_victim
 from chaosblink.history import Event, append_records, read_operations
 from chaosblink.instances import Instance
@@ -69,7 +69,7 @@ class Trial:
 
     def component(self, name: str) -> Any:
         """Return the suite's view of a component: its roles and clients."""
-        return components.of(self.target, name)
+        return components.for_target(self.target, name)
 
     def until_redundant(self, name: str) -> None:
         """Wait until the component can lose an instance."""
@@ -83,7 +83,7 @@ class Trial:
 
     def leads(self, instance: Instance) -> bool:
         """Return whether the server says that it takes writes."""
-        return self.component(instance.component).role(instance) in components.LEADING
+        return self.component(instance.component).role(instance) in components.LEADER_ROLES
 
     def write(self, path: str, *patient: PathSpec) -> None:
         """Start the suite's writer through PgPool or the Sentinels, and any patient ones; wait for its baseline."""
@@ -93,7 +93,7 @@ class Trial:
         self._spec = Spec(
             "track-record",
             str(self.folder),
-            [PathSpec(path, INTERVAL_MS, DEADLINE, connections=4), *patient],
+            [PathSpec(path, INTERVAL_MS, BYSTANDER_DEADLINE_MS, connections=4), *patient],
             self.target.instances(),
             services=self.target.services(),
         ).using(
@@ -143,7 +143,7 @@ class Trial:
         """Wait for the recovery, stop the writer, and record what every server holds."""
         self.until_redundant(self.settings["component"])
         self.children.close()
-        append_records(self.folder / FINAL_READS, read_all(self._spec))
+        append_records(self.folder / FINAL_READS, read_all_stores(self._spec))
 
     def judge(self, promise_id: str) -> Finding:
         """Stop recording, and apply the checker and bound of a promise to the paths that were written."""

@@ -31,7 +31,7 @@ def test_the_live_configuration_keeps_the_promise_of(
     target: Target, component: str, record_property: Callable[[str, object], None]
 ) -> None:
     """The current settings keep an outage within the promised limit."""
-    live, promised = components.of(target, component).bound(), promised_ms(component, target.kind)
+    live, promised = components.for_target(target, component).bound(), promised_ms(component, target.kind)
     for name, value in {"component": component, "measured": round(live.ms, 1), "bound": promised, "unit": "ms"}.items():
         record_property(name, value)
     assert live.ms > 0
@@ -44,7 +44,7 @@ def test_every_component_has_a_formula_or_says_whose_it_belongs_to(target: Targe
         if not target.instances(name):
             continue
         if name in (*WITH_FORMULA, *BOUND_BY_IT):
-            assert components.of(target, name).bound().ms > 0
+            assert components.for_target(target, name).bound().ms > 0
         else:
             with pytest.raises(PlatformError, match="has no formula"):
-                components.of(target, name).bound()
+                components.for_target(target, name).bound()

@@ -18,7 +18,7 @@ from cryptography import x509
 from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.components import edge, mail, vault
 from blinkchamber.conformance.exposure import does_not_apply
-from chaosblink.components.tls import TRUSTED_CA, trust
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE, context_trusting
 from chaosblink.platforms import Instance, Target
 
 NAMES = {"edge": edge.HOST, "mailfront": mail.HOST, "vault": vault.HOST}
@@ -38,7 +38,7 @@ one_scanner = pytest.mark.xdist_group("scanner")
 @pytest.fixture(params=[*NAMES, *OPTIONAL])
 def server(request: pytest.FixtureRequest, target: Target) -> Instance:
     """Return an instance of a component that uses TLS here."""
-    if request.param in OPTIONAL and not os.environ.get(TRUSTED_CA):
+    if request.param in OPTIONAL and not os.environ.get(TRUSTED_CA_VARIABLE):
         request.node.user_properties.append(("switched_off", "tls.everywhere"))
         does_not_apply(f"{request.param} does not use TLS here: tls.everywhere is off")
     if not (found := target.instances(request.param)):
@@ -59,7 +59,7 @@ def spoken_to(server: Instance, context: ssl.SSLContext, name: str) -> Iterator[
 
 def test_its_certificate_is_the_platforms_and_far_from_its_end(target: Target, server: Instance) -> None:
     """The certificate is signed by the platform's CA, and is far from expiry."""
-    with spoken_to(server, trust(target.ca_file), NAMES.get(server.component, server.component)) as secured:
+    with spoken_to(server, context_trusting(target.ca_file), NAMES.get(server.component, server.component)) as secured:
         shown = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
     begins, ends = shown.not_valid_before_utc, shown.not_valid_after_utc
     assert ends - datetime.datetime.now(datetime.UTC) > (ends - begins) / 4
@@ -69,7 +69,7 @@ def test_who_expects_another_server_refuses_it(target: Target, server: Instance)
     """A client that expects another host name rejects the certificate."""
     with (
         pytest.raises(ssl.SSLCertVerificationError, match="mismatch"),
-        spoken_to(server, trust(target.ca_file), "other.blinkchamber.test"),
+        spoken_to(server, context_trusting(target.ca_file), "other.blinkchamber.test"),
     ):
         pass
 
@@ -79,7 +79,7 @@ def test_who_trusts_another_ca_refuses_it(server: Instance, tmp_path: Path) -> N
     (tmp_path / "ca.crt").write_bytes(CertificateAuthority("foreign").certificate())
     with (
         pytest.raises(ssl.SSLCertVerificationError, match=r"local issuer|self-signed"),
-        spoken_to(server, trust(tmp_path / "ca.crt"), NAMES.get(server.component, server.component)),
+        spoken_to(server, context_trusting(tmp_path / "ca.crt"), NAMES.get(server.component, server.component)),
     ):
         pass
 

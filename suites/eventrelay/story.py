@@ -15,9 +15,9 @@ import psycopg
 
 from blinkchamber.clients.routes import login_route
 from blinkchamber.components.identity import HOST
-from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import trust
-from chaosblink.clients.spec import secret
+from chaosblink.clients.connections import Attempt, rotate_addresses
+from chaosblink.clients.https import context_trusting
+from chaosblink.clients.spec import read_secret_file
 from chaosblink.components import https
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import Person
@@ -111,7 +111,7 @@ def lived(target: Target) -> Story:
 def api(target: Target) -> Iterator[httpx.Client]:
     """Yield a client of the identity API with the login page's credentials."""
     with https.client(target, *target.endpoint("identity"), host=HOST) as client:
-        client.headers["authorization"] = f"Bearer {secret(login_route(target).login_client_token_file)}"
+        client.headers["authorization"] = f"Bearer {read_secret_file(login_route(target).login_client_token_file)}"
         yield client
 
 
@@ -169,7 +169,7 @@ async def _logs_in(target: Target, person: Person) -> None:
     route = login_route(target)
     async with asyncio.timeout(LOGIN_S):
         attempt = Attempt("conformance", 0, 0, LOGIN_S)
-        await log_in(route, turns(route.address), trust(route.ca_file), person, attempt)
+        await log_in(route, rotate_addresses(route.address), context_trusting(route.ca_file), person, attempt)
 
 
 def _awaited(consumer: psycopg.Connection[Any], ids: list[str]) -> list[Delivered]:

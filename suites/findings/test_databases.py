@@ -23,7 +23,7 @@ from blinkchamber.components.postgresql import Postgresql, pg_bin
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
 from blinkchamber.conformance.scratch import ScratchProcess, random_loopback_address
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.redis.server import connect
@@ -52,7 +52,7 @@ def lonely_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[t
     """Start a Redis master without a replica and a Sentinel that watches it as `set-4`; yield their addresses."""
     if shutil.which("redis-server", path="/usr/bin:/bin") is None:
         pytest.skip("redis-server is not installed here")
-    monkeypatch.setenv(TRUSTED_CA, "")  # these two do not use TLS
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, "")  # these two do not use TLS
     master, sentinel = random_loopback_address(), random_loopback_address()
     (tmp_path / "master.conf").write_text(f"bind {master}\nport 6379\nsave ''\ndir {tmp_path}\n")
     (tmp_path / "sentinel.conf").write_text(

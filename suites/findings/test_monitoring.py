@@ -20,7 +20,7 @@ from blinkchamber.conformance.exposure import instances_or_skip
 from blinkchamber.conformance.metrics_page import samples, series_names, zero_samples
 from blinkchamber.conformance.scratch import ScratchProcess, ScratchVault, random_loopback_address, scratch_vaults
 from chaosblink.components import https
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms import Instance, Target
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
@@ -159,7 +159,7 @@ def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Pat
 def test_6_the_redis_exporter_has_other_names(target: Target, tmp_path: Path) -> None:
     """Known defect of the design: the Redis exporter does not use some of the documented metric names."""
     server, place = target.instances("redis")[0], f"{random_loopback_address()}:9121"
-    ca_file = os.environ.get(TRUSTED_CA)
+    ca_file = os.environ.get(TRUSTED_CA_VARIABLE)
     uri = f"redis{'s' if ca_file else ''}://{server.address}:{server.port}"
     write_private(tmp_path / "passwords.json", json.dumps({uri: target.secret("redis-password")}).encode())
     command = [

@@ -9,7 +9,7 @@ import pytest
 from blinkchamber.clients.credentials import route_with_client_ids
 from blinkchamber.components.identity import HOST, is_stand_in
 from blinkchamber.conformance.exposure import does_not_apply
-from chaosblink.clients.spec import secret
+from chaosblink.clients.spec import read_secret_file
 from chaosblink.platforms import Target
 
 for name in ("logins", "machines", "refusals", "parties"):
@@ -33,8 +33,8 @@ def stand_in(request: pytest.FixtureRequest, shared_platform: Target) -> None:
 def issuer(shared_platform: Target) -> Iterator[Issuer]:
     """Yield the issuer, reached through the edge with TLS."""
     route = route_with_client_ids(shared_platform)
-    token = secret(route.login_client_token_file)
-    api_secret = secret(route.api_secret_file) if route.api_secret_file else token
+    token = read_secret_file(route.login_client_token_file)
+    api_secret = read_secret_file(route.api_secret_file) if route.api_secret_file else token
     ids = route.client_id, route.api_client_id, route.login_client_id
     with pytest.MonkeyPatch.context() as environment, resolving(HOST, *shared_platform.endpoint("identity")):
         # requests (in Authlib and the SDK) would prefer these variables to the given CA, and use a proxy.

@@ -55,7 +55,7 @@ def test_every_node_is_reached_through_the_edge(issuer: Issuer, shared_platform:
 
 def test_every_node_publishes_the_same_keys_and_description(shared_platform: Target) -> None:
     """All identity nodes publish the same signing keys and OIDC configuration."""
-    identity = components.of(shared_platform, "identity")
+    identity = components.for_target(shared_platform, "identity")
     for path in ("/oauth/v2/keys", "/.well-known/openid-configuration"):
         answers = []
         for instance in identity.instances():
@@ -92,7 +92,7 @@ def test_every_node_uses_its_cache(issuer: Issuer, person: Person, shared_platfo
 
 
 def _metrics(target: Target) -> Iterator[str]:
-    identity = components.of(target, "identity")
+    identity = components.for_target(target, "identity")
     for instance in identity.instances():
         with identity.client(instance) as client:
             yield client.get("/debug/metrics").raise_for_status().text

@@ -18,7 +18,7 @@ SETTLES_WITHIN_S = 90
 @pytest.mark.parametrize("store", ["postgresql", "redis", "vault"])
 def test_every_rule_holds_and_each_leader_has_a_successor(target: Target, store: str) -> None:
     """{store} meets every conformance rule, and another server is ready to take over."""
-    kinds = [name for name in target.components() if components.store_for(name) == store]
+    kinds = [name for name in target.components() if components.store_served_by(name) == store]
 
     def all_hold() -> list[RuleResult]:
         results = apply_rules(target, kinds)

@@ -60,7 +60,7 @@ def test_the_options_of_run_are_grouped_with_the_common_ones_first() -> None:
 
 def test_a_command_without_a_task_is_still_shown_with_its_whole_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     sentence = f"Do {'very ' * 20}much."
-    monkeypatch.setattr(plugins, "every", lambda _: {"mine": click.Command("new", help=f"{sentence}\n\nMore.")})
+    monkeypatch.setattr(plugins, "load_all", lambda _: {"mine": click.Command("new", help=f"{sentence}\n\nMore.")})
     assert " ".join(page(help_page.GroupListedByTask("x", tasks={})).split()).endswith(
         f"Other commands: new {sentence}"
     )
@@ -68,7 +68,7 @@ def test_a_command_without_a_task_is_still_shown_with_its_whole_sentence(monkeyp
 
 def test_a_command_of_another_package_takes_the_place_of_the_engines(monkeypatch: pytest.MonkeyPatch) -> None:
     theirs = click.Command("check", callback=lambda: click.echo("theirs"))
-    monkeypatch.setattr(plugins, "every", lambda _: {"mine": theirs})
+    monkeypatch.setattr(plugins, "load_all", lambda _: {"mine": theirs})
     group = help_page.GroupListedByTask("x", tasks=cli.TASKS)
     assert CliRunner().invoke(group, ["check"]).output == "theirs\n"
     assert help_page._OTHER_COMMANDS not in page(group)

@@ -9,7 +9,7 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from click.testing import CliRunner
 
 from chaosblink.cli.showing import show
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 PATRONI = Path(__file__).parents[2] / "examples/patroni/platform.yaml"
 
@@ -28,6 +28,6 @@ def test_it_is_valid_and_has_the_platforms_bounds(options, bound):
 
 
 def test_the_readme_quotes_it():
-    [quoted] = re.findall(r"```yaml\n(.*?)```", (EXPERIMENTS / "README.md").read_text(), re.DOTALL)
+    [quoted] = re.findall(r"```yaml\n(.*?)```", (EXPERIMENTS_FOLDER / "README.md").read_text(), re.DOTALL)
     lines = (line.lstrip("- ") for line in shown("postgresql-primary-kill").splitlines())
     assert [line for line in quoted.splitlines() if line.lstrip("- ") not in lines] == []

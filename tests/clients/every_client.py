@@ -20,8 +20,8 @@ from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.final_reads import read_all_stores
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
@@ -63,7 +63,7 @@ class Platform(Target):
 def of_component(folder: Path, name: str, address: str) -> None:
     """Everything a component asks one of its servers."""
     target: Any = Platform(folder, address)
-    asked = components.of(target, name)
+    asked = components.for_target(target, name)
     (instance,) = asked.instances()
     for question in (lambda: asked.role(instance), lambda: asked.healthy(instance), asked.version, asked.redundant):
         with contextlib.suppress(Exception):
@@ -111,7 +111,7 @@ def of_path(folder: Path, path: str, address: str) -> None:
 
     async def operate() -> None:
         spec = spec_of(folder, path, address)
-        client = path_of(spec, spec.paths[0])
+        client = make_client(spec, spec.paths[0])
         opening = asyncio.create_task(client.open())
         await asyncio.wait({opening}, timeout=WITHIN_S / 2)
         opening.cancel()
@@ -125,7 +125,7 @@ def of_path(folder: Path, path: str, address: str) -> None:
 
 def of_final_read(folder: Path, path: str, address: str) -> None:
     """What is read of a store after recovery."""
-    read_all(spec_of(folder, path, address))
+    read_all_stores(spec_of(folder, path, address))
 
 
 def of_login(folder: Path, _name: str, address: str) -> None:
@@ -136,7 +136,7 @@ def of_login(folder: Path, _name: str, address: str) -> None:
 
 def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
     """Name, address and call of every client."""
-    every = [*stores.names(), *plugins.installed("paths")]
+    every = [*stores.installed_names(), *plugins.installed("paths")]
     kinds: list[tuple[Callable[[Path, str, str], None], list[str]]] = [
         (of_component, list(COMPONENT_CLASSES)),
         (of_observer, list(COMPONENT_CLASSES)),

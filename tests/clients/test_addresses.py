@@ -18,8 +18,8 @@ import pytest
 import uvloop
 
 from chaosblink.clients.address_book import update_instances
-from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import Addresses
+from chaosblink.clients.connections import Attempt, rotate_addresses
+from chaosblink.clients.https import FixedHostsResolver
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, is_closed_by_server
@@ -33,13 +33,18 @@ DEAD, ALIVE = "127.0.0.2", "127.0.0.1"
 
 
 def test_every_address_is_first_in_its_turn() -> None:
-    assert list(islice(turns("a,b,c"), 4)) == [["a", "b", "c"], ["b", "c", "a"], ["c", "a", "b"], ["a", "b", "c"]]
-    assert list(islice(turns("a"), 2)) == [["a"], ["a"]]
+    assert list(islice(rotate_addresses("a,b,c"), 4)) == [
+        ["a", "b", "c"],
+        ["b", "c", "a"],
+        ["c", "a", "b"],
+        ["a", "b", "c"],
+    ]
+    assert list(islice(rotate_addresses("a"), 2)) == [["a"], ["a"]]
 
 
 def test_no_address_is_an_error() -> None:
     with pytest.raises(ValueError, match="no address"):
-        turns("")
+        rotate_addresses("")
 
 
 async def http(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -54,7 +59,7 @@ def test_http_tries_the_next_address_after_a_refusal() -> None:
         port = server.sockets[0].getsockname()[1]
         found = []
         async with server:
-            resolver = Addresses(turns(f"{DEAD},{ALIVE}"))
+            resolver = FixedHostsResolver(rotate_addresses(f"{DEAD},{ALIVE}"))
             connector = aiohttp.TCPConnector(resolver=resolver, use_dns_cache=False, force_close=True)
             async with aiohttp.ClientSession(connector=connector) as client:
                 for _ in range(4):

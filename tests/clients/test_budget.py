@@ -96,7 +96,7 @@ def test_a_paused_pooler_holds_no_more_than_the_budget(console, spec_of, user, b
         succeed(clients, PATHS)
         console.execute("PAUSE")
         fail(clients, 90)
-        assert 5 < held(console) <= budget - clients_budget.FIXED
+        assert 5 < held(console) <= budget - clients_budget.RESERVED_CONNECTIONS
         resumed = time.monotonic_ns()
         console.execute("RESUME")
         succeed(clients, PATHS)
@@ -171,7 +171,7 @@ def test_a_new_server_is_found_while_the_old_one_keeps_our_connections(console, 
 def test_the_usual_budgets_leave_room_for_the_usual_rates(store):
     spec = Spec("", "", workload.focus_paths(store, 1), [])
     for path in spec.paths:
-        fitted, most_open = clients_budget.fitted(spec, path)
+        fitted, most_open = clients_budget.fit_to_budget(spec, path)
         assert fitted == path
         assert not most_open or most_open >= 2 * path.deadline_ms / path.interval_ms
 
@@ -183,7 +183,7 @@ def test_a_silent_redis_gets_no_more_connections_than_its_budget(password_file, 
         with writers(Spec("budget", str(tmp_path), paths, [], services={"redis": service})) as clients:
             until(lambda: clients.failed("redis-master/fresh") > 24, 60, "operations are held back")
             silent.setblocking(False)
-            for _ in range(24 - clients_budget.FIXED):
+            for _ in range(24 - clients_budget.RESERVED_CONNECTIONS):
                 accepted.enter_context(silent.accept()[0])
             with pytest.raises(BlockingIOError):
                 silent.accept()

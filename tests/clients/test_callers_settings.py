@@ -19,7 +19,7 @@ import pytest
 
 from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.components import COMPONENT_CLASSES
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from tests.clients.every_client import PORT, clients
 
 MINE = "callers-own"
@@ -120,7 +120,7 @@ def test_no_client_of_the_platform_reads_or_sends_the_callers_settings(tmp_path:
     CertificateAuthority("recorded").issue(
         tmp_path, ["127.0.0.1"], ["identity.blinkchamber.test", "vault.blinkchamber.test"]
     )
-    needed = {name for kind in COMPONENT_CLASSES.values() for name in kind.question.needs} - {CA}
+    needed = {name for kind in COMPONENT_CLASSES.values() for name in kind.question.needs} - {CA_CERT_KEY}
     for name in ("secret", *needed):
         (tmp_path / name).write_text("the-platforms")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

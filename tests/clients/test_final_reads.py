@@ -10,7 +10,7 @@ import pytest
 import redis
 
 from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import asking
 from chaosblink.instances import Instance
@@ -64,7 +64,7 @@ def test_a_standby_of_vault_shows_its_own_copy(pair: tuple[ScratchVault, Scratch
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     instances.append(Instance("vault-2", "vault", 2, HERE, 1, ""))
     spec = Spec("run", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(route(leader, tmp_path))
-    held = {read.instance: (read.role, read.ids, read.complete) for read in read_all(spec)}
+    held = {read.instance: (read.role, read.ids, read.complete) for read in read_all_stores(spec)}
     assert held["vault-0"] == ("leader", IDS, True)
     assert held["vault-1"] == ("standby", IDS, True)
     assert held["vault-2"] == ("", [], False)
@@ -77,9 +77,9 @@ def test_a_standby_that_cannot_be_read_must_have_applied_the_log(
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     vault = replace(route(pair[0], tmp_path), standby_reads=False)
     spec = Spec("log", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(vault)
-    assert [(read.ids, read.inferred) for read in read_all(spec)] == [(["a"], False), (["a"], True)]
+    assert [(read.ids, read.inferred) for read in read_all_stores(spec)] == [(["a"], False), (["a"], True)]
     monkeypatch.setattr(Vault, "_applied", lambda _, instance: 9 - instance.ordinal)
-    _, behind = read_all(replace(spec, final_read_deadline_s=0.1))
+    _, behind = read_all_stores(replace(spec, final_read_deadline_s=0.1))
     assert not behind.complete
     assert "Raft index 9" in behind.why
 
@@ -98,7 +98,7 @@ def test_a_replica_of_redis_is_read_once_it_has_caught_up(tmp_path: Path, passwo
         ]
         paths = [PathSpec("redis-1/fresh", 1, 1)]
         spec = Spec("run", str(tmp_path), paths, instances, secrets=str(password_file.parent))
-        reads = read_all(spec.using(RedisRoute(str(password_file))))
+        reads = read_all_stores(spec.using(RedisRoute(str(password_file))))
         assert [(read.role, read.ids) for read in reads] == [("master", IDS), ("replica", IDS)]
     finally:
         master.end()
@@ -109,15 +109,15 @@ def test_a_replica_of_redis_is_read_once_it_has_caught_up(tmp_path: Path, passwo
 def test_a_server_that_misses_a_question_is_asked_again(
     missed: int, complete: bool, tmp_path: Path, password_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    silences, reply_once = [None] * missed, asking.reply_once
-    monkeypatch.setattr(asking, "reply_once", lambda *asked: silences.pop() if silences else reply_once(*asked))
+    silences, reply_once = [None] * missed, asking.reply_or_none
+    monkeypatch.setattr(asking, "reply_or_none", lambda *asked: silences.pop() if silences else reply_once(*asked))
     master = start_redis()
     try:
         instances = [Instance("redis-master-0", "redis", 0, HERE, master.port, "")]
         spec = Spec(
             "run", str(tmp_path), [PathSpec("redis-1/fresh", 1, 1)], instances, secrets=str(password_file.parent)
         )
-        assert [read.complete for read in read_all(spec.using(RedisRoute(str(password_file))))] == [complete]
+        assert [read.complete for read in read_all_stores(spec.using(RedisRoute(str(password_file))))] == [complete]
     finally:
         master.end()
 
@@ -125,7 +125,7 @@ def test_a_server_that_misses_a_question_is_asked_again(
 @pytest.mark.parametrize(("steps_down", "second"), [(True, ("replica", IDS)), (False, ("master", []))])
 def test_a_returned_master_gets_time_to_step_down(steps_down, second, tmp_path, password_file, monkeypatch):
     new, old = start_redis(), start_redis()
-    answer = asking.answer
+    answer = asking.ask_for_role
 
     def answer_then_follow(kind, instance, *rest):
         said = answer(kind, instance, *rest)
@@ -135,7 +135,7 @@ def test_a_returned_master_gets_time_to_step_down(steps_down, second, tmp_path, 
                 link.replicaof(HERE, str(new.port))
         return said
 
-    monkeypatch.setattr(asking, "answer", answer_then_follow)
+    monkeypatch.setattr(asking, "ask_for_role", answer_then_follow)
     try:
         with redis.Redis(HERE, new.port, password=PASSWORD) as link:
             link.config_set("repl-diskless-sync-delay", 0)
@@ -144,7 +144,7 @@ def test_a_returned_master_gets_time_to_step_down(steps_down, second, tmp_path, 
         paths = [PathSpec("redis-1/fresh", 1, 1)]
         spec = Spec("run", str(tmp_path), paths, instances, secrets=str(password_file.parent))
         spec = replace(spec, final_read_deadline_s=30 if steps_down else 0.1)
-        reads = read_all(spec.using(RedisRoute(str(password_file))))
+        reads = read_all_stores(spec.using(RedisRoute(str(password_file))))
         assert [(read.role, read.ids) for read in reads] == [("master", IDS), second]
     finally:
         new.end()

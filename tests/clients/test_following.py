@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from blinkchamber.rounds.extras import PlatformExtras
-from chaosblink.clients.address_book import current, follow, read_book, update_instances
+from chaosblink.clients.address_book import current_instances, follow_address_book, read_address_book, update_instances
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import Spec
 from chaosblink.history import read_events
 from chaosblink.observer.spec import ObserverSpec
-from chaosblink.observer.watches import Watches
+from chaosblink.observer.watches import RolePollers
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.products.redis.writer import MasterOfSet
 from chaosblink.runs import specs
@@ -48,10 +48,10 @@ def test_the_address_book_is_rewritten_when_a_pod_moves(tmp_path: Path, monkeypa
     monkeypatch.setattr(specs, "LOOK_EVERY_S", 0.02)
     target: Any = Moving([_at("zitadel-a", "127.0.0.1")])
     with updating_address_book(target, tmp_path) as book:
-        assert read_book(Path(book)) == [_at("zitadel-a", "127.0.0.1")]
+        assert read_address_book(Path(book)) == [_at("zitadel-a", "127.0.0.1")]
         target.now = None  # the last addresses stay valid
         target.now = [_at("zitadel-b", "127.0.0.2")]
-        until(lambda: read_book(Path(book)) == target.now, 60, "the new page", every=0.02)
+        until(lambda: read_address_book(Path(book)) == target.now, 60, "the new page", every=0.02)
 
 
 def test_a_local_platform_has_no_book(tmp_path: Path) -> None:
@@ -68,7 +68,7 @@ def test_an_old_address_keeps_its_name_and_is_no_longer_an_instance() -> None:
     assert spec.name_of("identity", "10.0.0.1") == "zitadel-a"
     assert spec.name_of("identity", "10.0.0.2") == "zitadel-a"
     assert spec.name_of("identity", "10.0.0.3") == "zitadel-c"
-    assert current(spec.instances, "identity")[0].address == "10.0.0.2"
+    assert current_instances(spec.instances, "identity")[0].address == "10.0.0.2"
 
 
 def test_a_follower_reports_each_change_of_the_address_book(tmp_path: Path) -> None:
@@ -76,7 +76,7 @@ def test_a_follower_reports_each_change_of_the_address_book(tmp_path: Path) -> N
     seen: list[list[Instance]] = []
 
     async def run() -> None:
-        following = asyncio.create_task(follow(str(book), seen.append))
+        following = asyncio.create_task(follow_address_book(str(book), seen.append))
         for address in ("10.0.0.1", "10.0.0.2"):
             book.write_text(json.dumps([{**_fields("zitadel-a", address)}]))
             async with asyncio.timeout(60):
@@ -104,7 +104,7 @@ def test_the_observer_asks_a_moved_instance_at_its_new_address(tmp_path: Path) -
         port = server.sockets[0].getsockname()[1]
         spec = ObserverSpec(str(tmp_path), [], [_at("zitadel-a", "127.0.0.1", 1)], others_hz=50)
         recorder = Recorder(tmp_path, [])
-        watches = Watches(spec, recorder)
+        watches = RolePollers(spec, recorder)
         running = asyncio.create_task(watches.run())
         async with asyncio.timeout(60):
             await _until_said(recorder, tmp_path, "zitadel-a", "")

@@ -32,8 +32,8 @@ def test_the_write_that_waits_at_the_end_is_recorded(tmp_path, monkeypatch):
         await asyncio.to_thread(hangs.wait, 30)
         over.set()
 
-    monkeypatch.setattr(applications, "clients_of", lambda _: {POOL: lambda _: write})
-    monkeypatch.setattr(applications, "watch", stop_once_it_hangs)
+    monkeypatch.setattr(applications, "stock_client_factories", lambda _: {POOL: lambda _: write})
+    monkeypatch.setattr(applications, "watch_for_stop", stop_once_it_hangs)
     asyncio.run(applications.run(Spec("run", str(tmp_path), [], [])))
     answered, waiting = read_operations(tmp_path / APPLICATIONS)
     assert (answered.outcome, waiting.outcome, waiting.reason) == ("ok", "unknown", UNANSWERED_REASON)

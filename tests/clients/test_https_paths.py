@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
@@ -49,7 +49,7 @@ def probe(spec: Spec, path: str, seconds: float = 0.6, deadline_ms: float = 20_0
     async def run() -> None:
         one = PathSpec(path, 50, deadline_ms)
         recorder, stopping = Recorder(Path(spec.folder), [path]), asyncio.Event()
-        client = path_of(spec, one)
+        client = make_client(spec, one)
         running = asyncio.create_task(Prober(one, client, recorder, "t").run(time.monotonic_ns(), stopping))
         if isinstance(client, VaultPath):
             await asyncio.to_thread(until, lambda: client._token, 60, "it has a token", 0.02)

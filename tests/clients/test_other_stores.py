@@ -28,7 +28,7 @@ def example(tmp_path, monkeypatch):
     for folder in (tmp_path, Path(__file__).parents[2] / "examples/etcd"):
         monkeypatch.syspath_prepend(folder)
     forget_entry_points()
-    yield stores.kind("etcd")
+    yield stores.store_class_of("etcd")
     forget_entry_points()
 
 
@@ -76,8 +76,8 @@ def cluster(example, tmp_path):  # noqa: ARG001
 
 def test_it_knows_its_servers_and_has_patient_paths(cluster):
     *_, spec = cluster
-    assert stores.of(spec, "etcd").servers == spec.instances
-    paths = workload.allowed(spec, workload.patient_paths(spec, workload.focus_paths("etcd", 1)))
+    assert stores.store_named(spec, "etcd").servers == spec.instances
+    paths = workload.allowed_paths(spec, workload.patient_paths(spec, workload.focus_paths("etcd", 1)))
     assert [path.path for path in paths] == ["etcd/patient", "etcd/patient-direct"]
 
 
@@ -107,8 +107,8 @@ def test_a_direct_writer_stays_with_a_frozen_leader_until_it_refuses(cluster):
 
 def test_its_options_come_from_its_entry(example, monkeypatch):
     monkeypatch.setattr(example, "options", {"quorum": "all", "prefix": "chaos"})
-    assert components.entry_of("etcd").settings["quorum"].default == "all"
-    store = stores.of(Spec("run", "", [], [], services={"etcd": Service(settings={"quorum": "one"})}), "etcd")
+    assert components.entry_class("etcd").settings["quorum"].default == "all"
+    store = stores.store_named(Spec("run", "", [], [], services={"etcd": Service(settings={"quorum": "one"})}), "etcd")
     assert (store.option("quorum"), store.option("prefix")) == ("one", "chaos")
 
 
@@ -124,4 +124,4 @@ def test_its_options_come_from_its_entry(example, monkeypatch):
 def test_an_incomplete_store_is_refused_with_its_entry(example, monkeypatch, of_server, name, value, remedy):
     monkeypatch.setattr(example.server if of_server else example, name, value)
     with pytest.raises(PlatformError, match=f"^the store etcd cannot be used: {remedy}"):
-        components.entry_of("etcd")
+        components.entry_class("etcd")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import focus_paths, patient_paths
@@ -59,7 +59,7 @@ def test_a_late_answer_starts_a_burst_at_any_rate(database, administrator):
     async def run():
         path = PathSpec("postgresql/patient-direct", 3_600_000, 30_000, connections=1)
         recorder, stopping = Recorder(Path(database.folder), [path.path]), asyncio.Event()
-        prober = PatientProber(path, path_of(database, path), recorder, "t")
+        prober = PatientProber(path, make_client(database, path), recorder, "t")
         waits = "SELECT count(*) FROM pg_locks WHERE NOT granted"
         with administrator.transaction():
             administrator.execute("LOCK TABLE chaos_ops")

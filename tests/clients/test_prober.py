@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.clients.connections import Attempt, Refused, judge
-from chaosblink.clients.prober import Prober, Recorder, watchdog
+from chaosblink.clients.prober import Prober, Recorder, record_own_stalls
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import Operation, Outcome, read_events, read_operations
 
@@ -51,7 +51,7 @@ def probe(folder: Path, path: FakePath, seconds: float, stall: float = 0.0) -> l
 
     async def run() -> None:
         recorder, stopping = Recorder(folder, ["fake"]), asyncio.Event()
-        ticking = asyncio.create_task(watchdog(recorder))
+        ticking = asyncio.create_task(record_own_stalls(recorder))
         prober = Prober(PathSpec("fake", 10, 200), path, recorder, "t")
         probing = asyncio.create_task(prober.run(time.monotonic_ns(), stopping))
         await asyncio.sleep(seconds / 2)

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import read_events, read_operations
-from chaosblink.observer.spec import ObserverSpec, Processes
+from chaosblink.observer.spec import ObserverSpec, ProcessLocation
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.redis.route import RedisRoute
@@ -69,7 +69,7 @@ def test_a_stopped_workload_has_written_every_operation_and_the_servers_hold_the
     for path, counts in status.items():
         assert counts["due"] == sum(op.path == path for op in operations), path
         assert counts["ok"] == sum(op.path == path and op.outcome == "ok" for op in operations), path
-    reads = {read.store: read for read in read_all(spec)}
+    reads = {read.store: read for read in read_all_stores(spec)}
     for store, read in reads.items():
         assert read.complete, read.why
         acknowledged = {op.id for op in operations if op.path.startswith(f"{store}/") and op.outcome == "ok"}
@@ -122,7 +122,7 @@ def test_the_observer_writes_roles_views_and_cpu(
         str(tmp_path),
         ["redis", "sentinel"],
         instances,
-        {"redis-master-0": Processes(directory=home)},
+        {"redis-master-0": ProcessLocation(directory=home)},
         secrets=str(password_file.parent),
         files={"redis-password": secret, "chaos-password": secret},
     )

@@ -83,8 +83,8 @@ def test_a_free_connection_goes_to_the_operation_with_the_most_time_left() -> No
 
 
 def test_an_application_waits_longer_after_each_failure_and_never_for_long() -> None:
-    assert applications.pause(0) == applications.EVERY_S
+    assert applications.next_pause_s(0) == applications.WRITE_EVERY_S
     for failed in range(1, 2000):
-        assert applications.EVERY_S <= applications.pause(failed) <= applications.LONGEST_PAUSE_S
-    assert max(applications.pause(1) for _ in range(100)) <= 2 * applications.EVERY_S
-    assert len({applications.pause(5) for _ in range(100)}) > 90
+        assert applications.WRITE_EVERY_S <= applications.next_pause_s(failed) <= applications.LONGEST_PAUSE_S
+    assert max(applications.next_pause_s(1) for _ in range(100)) <= 2 * applications.WRITE_EVERY_S
+    assert len({applications.next_pause_s(5) for _ in range(100)}) > 90

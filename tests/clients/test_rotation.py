@@ -11,7 +11,7 @@ import redis
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.store import Demand, LockedOut, Obstacle
+from chaosblink.clients.stores.store import LockedOut, Obstacle, RunRequirements
 from chaosblink.components import asking
 from chaosblink.instances import Instance, Service, split_hosts
 from chaosblink.platforms import logs
@@ -30,7 +30,9 @@ def store_with(folder, name, port, url="", **settings):
     (folder / "source").write_text((url or "{}").format("the-next-one") + "\n")
     rotation.note_source(str(copy), "file:source", str(folder), url and kind)
     services = {kind: Service(HERE, port, settings, {"password": str(copy)})}
-    return stores.of(Spec("run", str(folder), [], [Instance("one", kind, 0, HERE, port, "")], services=services), name)
+    return stores.store_named(
+        Spec("run", str(folder), [], [Instance("one", kind, 0, HERE, port, "")], services=services), name
+    )
 
 
 def survives(store, rotate, stock_clients):
@@ -84,9 +86,9 @@ def test_postgresqls_clients_take_the_next_leased_account(postgresql, administra
         server = SimpleNamespace(entry=part.written | {"directory": str(tmp_path)})
         services = {"postgresql": accounts.service_of(part, server, tmp_path)}
         servers = [Instance("one", "postgresql", 0, HERE, postgresql.port, "")]
-        store = stores.of(Spec("run", str(tmp_path), [], servers, services=services), "postgresql")
+        store = stores.store_named(Spec("run", str(tmp_path), [], servers, services=services), "postgresql")
         with store._route.connect() as link:
-            [concern] = check._check_password_expiry(link, store._route, Demand(10**10, 30))
+            [concern] = check._check_password_expiry(link, store._route, RunRequirements(10**10, 30))
         assert isinstance(concern, Obstacle) is not bool(owner)
         if owner:
             lease("second", "the-next-one")
@@ -106,7 +108,7 @@ def test_the_clients_of_redis_take_the_new_password(redis_server, tmp_path):
 
 
 def listing(store, *servers):
-    return stores.of(replace(store.spec, instances=[*servers]), store.name)
+    return stores.store_named(replace(store.spec, instances=[*servers]), store.name)
 
 
 def test_a_master_that_only_the_sentinels_know_is_named(redis_server, replica, sentinel, tmp_path):
@@ -148,7 +150,7 @@ def test_vaults_clients_take_the_new_token_and_name_an_unlisted_leader(tmp_path)
         (copy := tmp_path / "copy").write_text("revoked")
         rotation.note_source(str(copy), "file:token", str(tmp_path))
         service = Service(servers[0].address, servers[0].port, {"mount": "secret", "host": HERE}, {"token": str(copy)})
-        store = stores.of(Spec("run", str(tmp_path), [], servers, services={"vault": service}), "vault")
+        store = stores.store_named(Spec("run", str(tmp_path), [], servers, services={"vault": service}), "vault")
         with pytest.raises(LockedOut, match="our token"):
             store.unlisted_leader()
         stock = store.stock_client("hvac")

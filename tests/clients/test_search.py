@@ -2,15 +2,15 @@
 
 from contextlib import suppress
 
-from chaosblink.clients.search import Search
+from chaosblink.clients.search import HostSearch
 
 
-def firsts(search: Search[str]) -> set[str]:
+def firsts(search: HostSearch[str]) -> set[str]:
     return {search.order()[0] for _ in range(3)}
 
 
 def test_a_client_stays_with_a_host_until_it_fails_an_attempt_that_began_there() -> None:
-    search = Search("abc")
+    search = HostSearch("abc")
     assert firsts(search) == {*"abc"}
     with search.trying("b"):
         pass

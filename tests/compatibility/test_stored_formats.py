@@ -10,7 +10,7 @@ from chaosblink.experiments import experiment
 from chaosblink.injection.journal import Entry, FaultError, load
 from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import DEFAULT_NAME
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 
 def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(earlier_run):
@@ -33,7 +33,7 @@ def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(earlier_run):
 
 @pytest.mark.parametrize("module", ["placement", "runs.placement", "runs.move_to_worker"])
 def test_an_experiment_file_may_name_a_control_as_an_earlier_release_did(tmp_path, module):
-    ours, copy = EXPERIMENTS / "kubernetes/node-kill.yaml", tmp_path / "node-kill.yaml"
+    ours, copy = EXPERIMENTS_FOLDER / "kubernetes/node-kill.yaml", tmp_path / "node-kill.yaml"
     copy.write_text(ours.read_text().replace("blinkchamber.cluster.move_to_worker", f"chaosblink.{module}"))
     assert copy.read_text() != ours.read_text()
     assert experiment.find(str(copy)).content == experiment.find(str(ours)).content

@@ -14,7 +14,7 @@ from chaosblink.components import server as base
 from chaosblink.components import standard_links
 from chaosblink.components.server import Answer, Call, Server
 from chaosblink.instances import Instance, Service
-from chaosblink.observer.watches import Watch
+from chaosblink.observer.watches import RolePoller
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.fake_target import fake_target
@@ -61,7 +61,9 @@ def test_the_observer_keeps_one_client_and_sees_a_freeze_its_end_and_a_kill(serv
 
     async def observe():
         events = asyncio.Queue()
-        watch = Watch(servers.instances()[0], Driven, servers.known, SimpleNamespace(event=events.put_nowait), 50, 0.5)
+        watch = RolePoller(
+            servers.instances()[0], Driven, servers.known, SimpleNamespace(event=events.put_nowait), 50, 0.5
+        )
         asking = asyncio.create_task(watch.run())
 
         async def sees(**facts):
@@ -85,7 +87,7 @@ def test_the_observer_keeps_one_client_and_sees_a_freeze_its_end_and_a_kill(serv
 
 
 def test_a_driver_that_ignores_its_timeout_delays_nothing_and_gets_few_threads(monkeypatch):
-    monkeypatch.setattr(base, "PATIENCE_S", 0.05)
+    monkeypatch.setattr(base, "REPLY_TIMEOUT_S", 0.05)
     monkeypatch.setattr(standard_links, "STUCK_S", 0)
     released, calls = threading.Event(), []
 

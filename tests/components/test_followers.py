@@ -19,11 +19,11 @@ import redis
 from blinkchamber.local import preflight
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components import KNOWN, of, tls
+from chaosblink.components import SERVER_CLASSES, for_target, tls
 from chaosblink.components.asking import reply_or_raise
 from chaosblink.components.server import Known
 from chaosblink.instances import Instance, PlatformError, Service
-from chaosblink.observer.watches import Watch
+from chaosblink.observer.watches import RolePoller
 from chaosblink.products.postgresql.applications import sqlalchemy_client
 from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
@@ -37,7 +37,7 @@ LEADER, FOLLOWER, OTHER = "127.0.0.21", "127.0.0.22", "127.0.0.23"
 
 @pytest.fixture(autouse=True)
 def without_tls(monkeypatch):
-    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
+    for variable in (tls.TRUSTED_CA_VARIABLE, tls.BY_ADDRESS_VARIABLE, tls.CLIENT_CERT_VARIABLE):
         monkeypatch.setenv(variable, "")
 
 
@@ -51,11 +51,11 @@ def described(kind, port, **account):
     instances = [Instance(f"{kind}-{n}", kind, 0, address, port, "") for n, address in enumerate((LEADER, FOLLOWER))]
     services = {kind: Service(LEADER, port, account)}
     target = fake_target(instances=lambda _: instances, secret=str, services=lambda: services, lacks=lambda _: [])
-    return of(target, kind), Known(str, str, target.instances, services)
+    return for_target(target, kind), Known(str, str, target.instances, services)
 
 
 def left_behind(servers, monkeypatch):
-    monkeypatch.setattr("chaosblink.components.server.CATCHES_UP_S", 1)
+    monkeypatch.setattr("chaosblink.components.server.MAX_FOLLOWER_LAG_S", 1)
     return servers.troubles() == [f"{servers.name}-1 receives no new writes from {servers.name}-0 within 1 s"]
 
 
@@ -146,7 +146,9 @@ def observed(instance, known):
 
     async def first():
         events = asyncio.Queue()
-        watch = Watch(instance, KNOWN[instance.component], known, SimpleNamespace(event=events.put_nowait), 1, 30)
+        watch = RolePoller(
+            instance, SERVER_CLASSES[instance.component], known, SimpleNamespace(event=events.put_nowait), 1, 30
+        )
         asking = asyncio.create_task(watch.run())
         event = await events.get()
         asking.cancel()
@@ -239,7 +241,9 @@ def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_p
         bao[FOLLOWER].post("/unseal", json={"key": key})
         until(lambda: not servers.troubles(), 60, "both are in service", every=0.5)
         leader = servers.instances()[0]
-        assert KNOWN["vault"].position(lambda asked: reply_or_raise(asked, leader, known, 30), known).offset > 0
+        assert (
+            SERVER_CLASSES["vault"].position(lambda asked: reply_or_raise(asked, leader, known, 30), known).offset > 0
+        )
         assert servers.version()[0].isdigit()
         voters_need_an_administrator(bao[LEADER], port, made["root_token"])
 

@@ -9,7 +9,7 @@ from chaosblink.experiments import resolver
 from chaosblink.platforms.file.platform_file import Parts
 
 KINDS = ("postgresql", "pooler", "redis", "sentinel", "vault")
-RULES = [rule for kind in KINDS for rule in rules_of(components.KNOWN[kind])]
+RULES = [rule for kind in KINDS for rule in rules_of(components.SERVER_CLASSES[kind])]
 
 
 def test_the_reference_has_each_rule_with_its_question_and_experiment():

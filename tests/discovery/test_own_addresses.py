@@ -23,4 +23,4 @@ HOSTS = {"db1": "10.0.0.1", "db1.example.org": "10.0.0.1", "primary.example.org"
 )
 def test_a_service_is_tied_only_by_the_servers_own_names(entrances, is_tied, monkeypatch):
     monkeypatch.setattr(members, "_addresses", lambda host: {HOSTS.get(host, host)})
-    assert members.is_tied_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances) == is_tied
+    assert members.clients_are_pinned_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances) == is_tied

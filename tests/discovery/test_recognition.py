@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.components import KNOWN
+from chaosblink.components import SERVER_CLASSES
 from chaosblink.components.installers import UNKNOWN_INSTALLER
 from chaosblink.discovery.recognition import server_kind
 
@@ -26,6 +26,6 @@ def test_a_container_is_known_by_its_command_image_or_port(image, command, ports
 
 
 def test_patroni_is_known_by_its_variables_and_needs_longer():
-    known = KNOWN["postgresql"].signs()
+    known = SERVER_CLASSES["postgresql"].signs()
     assert known.installer_of("own", "start", ["PATRONI_SCOPE"]).failover_wait_s == 30
     assert known.installer_of("postgres", "postgres", ["POSTGRES_DB"]) is UNKNOWN_INSTALLER

@@ -90,7 +90,7 @@ def test_a_broken_file_is_named_and_the_others_still_run(
     content: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """If promises refer to it, it is run and judged unknown: a gate must not vanish with its file."""
-    monkeypatch.setattr(experiment, "EXPERIMENTS", tmp_path)
+    monkeypatch.setattr(experiment, "EXPERIMENTS_FOLDER", tmp_path)
     (tmp_path / "broken.yaml").write_bytes(content)
     (tmp_path / "good.yaml").write_bytes(VAULT.file.read_bytes())
     (tmp_path / ".#good.yaml").symlink_to("somebody@somewhere.1234")  # Emacs, while the file is open

@@ -186,7 +186,7 @@ def test_the_victim_may_come_from_a_probe(tmp_path: Path) -> None:
 def test_variables_come_from_files_and_options(
     name: str, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(environment.CALLERS, "WHO", "vault/leader")
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "WHO", "vault/leader")
     (tmp_path / name).write_text(text)
     mine = _found(tmp_path, tags=[], method=[_kill("${who}")], configuration={"who": {"type": "env", "key": "WHO"}})
     options = Options((str(mine.file),), seed=1, var_files=(str(tmp_path / name),))
@@ -213,7 +213,7 @@ def test_bad_variables_are_refused(variables: tuple[str, ...], text: str, why: s
 
 @pytest.mark.parametrize("arguments", ["$PGHOST", ["-c", "echo $PGHOST"], {"-c": "echo $PGHOST"}], ids=str)
 def test_a_command_sees_the_callers_variables(arguments: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(environment.CALLERS, "PGHOST", "it's mine")
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "PGHOST", "it's mine")
     provider = {"type": "process", "path": "echo" if isinstance(arguments, str) else "sh", "arguments": arguments}
     mine = _found(tmp_path, method=[KILL, LOOK | {"provider": provider}])
     text = mine.write(tmp_path / "told.json").read_text()
@@ -246,8 +246,8 @@ def test_a_secret_within_a_text_stays_out_of_the_run_folder(provider: dict[str, 
 def test_the_callers_environment_is_found_although_our_libraries_must_not_see_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(environment.CALLERS, "VAULT_ADDR", "https://127.0.0.1:8200")
-    monkeypatch.setitem(environment.CALLERS, "PGPORT", "5433")
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "VAULT_ADDR", "https://127.0.0.1:8200")
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "PGPORT", "5433")
     monkeypatch.delenv("VAULT_ADDR", raising=False)
     entries = {
         "address": {"type": "env", "key": "VAULT_ADDR"},
@@ -282,7 +282,7 @@ def vault() -> Iterator[str]:
 
 
 def test_secrets_come_from_the_callers_vault(vault: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(environment.CALLERS, "VAULT_TOKEN", "callers-token")
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "VAULT_TOKEN", "callers-token")
     configuration = {"vault_addr": vault, "vault_token": {"type": "env", "key": "VAULT_TOKEN"}}
     secrets = {"portal": {"type": "vault", "path": "portal"}}
     mine = _found(tmp_path, configuration=configuration, secrets=secrets)

@@ -27,11 +27,11 @@ LEADER = "victim: vault/leader"
 @pytest.fixture(autouse=True)
 def callers(monkeypatch):
     """Undo what .env files add to the caller's environment."""
-    before = dict(environment.CALLERS)
-    monkeypatch.setitem(environment.CALLERS, "HOST", "db")
-    yield environment.CALLERS
-    environment.CALLERS.clear()
-    environment.CALLERS.update(before | {"HOST": "db"})
+    before = dict(environment.CALLERS_ENVIRONMENT)
+    monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, "HOST", "db")
+    yield environment.CALLERS_ENVIRONMENT
+    environment.CALLERS_ENVIRONMENT.clear()
+    environment.CALLERS_ENVIRONMENT.update(before | {"HOST": "db"})
 
 
 def step(func, given=LEADER, more="", module="chaosblink.actions"):

@@ -6,11 +6,11 @@ from chaoslib.experiment import ensure_experiment_is_valid
 
 from blinkchamber.promised import DESCRIPTION
 from chaosblink.experiments import experiment, methods
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 from scripts.write_out_experiments import defaults, written_out
 
 each_default = pytest.mark.parametrize("file", defaults(), ids=lambda file: file.stem)
-KILL = EXPERIMENTS / "postgresql-primary-kill.yaml"
+KILL = EXPERIMENTS_FOLDER / "postgresql-primary-kill.yaml"
 
 
 @each_default

@@ -172,7 +172,7 @@ def test_isolate_takes_effect_when_the_first_packet_is_dropped(
 def test_a_dropped_packet_does_not_prove_a_partition(
     target: ProcessTarget, reached: list[str], hears: bool, clients: bool, said: str
 ) -> None:
-    answers = {"isolate": None, "dropped": 1, "reached_by": reached, "hears_clients": hears}
+    answers = {"isolate": None, "dropped": 1, "answering_peers": reached, "answers_clients": hears}
     vars(target).update({name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()})
     with pytest.raises(FaultError, match=said):
         faults.create("isolate", target, clients=clients).inject([snapshot_victim(target, target.named("identity-0"))])

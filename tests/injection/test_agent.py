@@ -141,7 +141,7 @@ def test_a_pod_of_another_life_or_node_is_refused(agent: Any, pods: Any) -> None
 def test_a_process_outside_the_pod_is_refused_whatever_the_run_says(agent: Any, pods: Any) -> None:
     (victim,) = _victims(agent, pods.add("postgresql-0"))
     stranger = pods.boxes[2].pid
-    victim["processes"][str(stranger)] = processes.started(stranger)
+    victim["processes"][str(stranger)] = processes.start_tick(stranger)
     with pytest.raises(PlatformError, match="are not those of postgresql-0"):
         agent.client().ask("kill", _body([victim], "kill"))
     assert all(box.poll() is None for box in pods.boxes)

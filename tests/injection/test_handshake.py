@@ -40,7 +40,7 @@ def test_new_certificates_pass_strict_verification(tmp_path):
 
 
 def test_certificates_that_0_7_0_left_in_a_cluster_still_work(tmp_path, monkeypatch):
-    monkeypatch.setattr(agent_certificates, "authority", authority_without_key_usage)
+    monkeypatch.setattr(agent_certificates, "self_signed_ca", authority_without_key_usage)
     assert shake_hands(*contexts(tmp_path)) == ["chaosblink-run", agent_client.SERVER_NAME]
 
 

@@ -23,7 +23,7 @@ from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.holding import exclusive_use
-from chaosblink.system.holder import HOLDER
+from chaosblink.system.holder import HOLDER_VARIABLE
 from tests.support.process_target import ProcessTarget
 
 RUN = """
@@ -70,7 +70,7 @@ def test_an_experiment_beside_a_run_is_refused_and_undoes_nothing(
     with opened.hold():
         inject(opened, "pause", "identity/any", 60, 1)
         with monkeypatch.context() as another_terminal:
-            another_terminal.delenv(HOLDER)
+            another_terminal.delenv(HOLDER_VARIABLE)
             done = _chaos_run()
             with pytest.raises(PlatformError, match="another run holds"):
                 driver.rollback(opened)
@@ -115,12 +115,12 @@ def test_a_killed_run_neither_keeps_nor_passes_on_its_lock(
     arguments = [sys.executable, "-c", RUN, str(Path(__file__).parents[2]), str(opened.state)]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as run:
         assert run.stdout is not None
-        monkeypatch.setenv(HOLDER, run.stdout.readline().strip())
+        monkeypatch.setenv(HOLDER_VARIABLE, run.stdout.readline().strip())
         with exclusive_use(opened), pytest.raises(PlatformError, match="another run holds"), opened.hold():
             pytest.fail("two runs hold the platform")
         run.send_signal(signal.SIGKILL)
     with exclusive_use(opened):
-        monkeypatch.delenv(HOLDER)
+        monkeypatch.delenv(HOLDER_VARIABLE)
         with pytest.raises(ActivityFailed, match="another run holds"):
             actions.pause("identity/any")
 
@@ -135,7 +135,7 @@ def test_no_command_changes_a_platform_that_a_run_holds(
     monkeypatch.setattr(platform_commands, "_open_local_target", lambda *_: opened)
     monkeypatch.setattr(platform_commands, "changeable_state_folder", lambda _: opened.state)
     with opened.hold(), monkeypatch.context() as another_terminal:
-        another_terminal.delenv(HOLDER)
+        another_terminal.delenv(HOLDER_VARIABLE)
         done = CliRunner().invoke(main, command.split())
     assert (done.exit_code, done.stderr.count("\n")) == (2, 1), done.output
     assert "another run" in done.stderr

@@ -99,9 +99,9 @@ def test_the_partition_of_a_node_is_proven_by_the_nodes_that_it_reached(pod: int
     target = Nodes(SimpleNamespace(cluster="c", nodes=lambda: nodes), tmp_path, UplinkPartition())  # type: ignore[arg-type]
     target.register(NodeRecord(name="a", uid="a", role="worker", network="kind", address=HERE))
     [node] = target.instances()
-    assert target.reached_by(node) == ["b"]
+    assert target.answering_peers(node) == ["b"]
     target.isolate(node)
-    assert not target.reached_by(node)
+    assert not target.answering_peers(node)
 
 
 def test_a_pod_in_the_agents_own_network_is_never_cut_off(pod: int) -> None:

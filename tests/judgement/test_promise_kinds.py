@@ -18,8 +18,10 @@ EVERY = {*RELEASED["every"], "normal-service", "rules-still-hold", "people-get-i
 @pytest.fixture
 def folder(tmp_path, monkeypatch):
     """A copy of experiments/, which the promises use instead."""
-    monkeypatch.setattr(promises, "EXPERIMENTS", shutil.copytree(promises.EXPERIMENTS, tmp_path / "experiments"))
-    return promises.EXPERIMENTS
+    monkeypatch.setattr(
+        promises, "EXPERIMENTS_FOLDER", shutil.copytree(promises.EXPERIMENTS_FOLDER, tmp_path / "experiments")
+    )
+    return promises.EXPERIMENTS_FOLDER
 
 
 def of(experiment):

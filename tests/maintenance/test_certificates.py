@@ -16,7 +16,7 @@ from chaosblink.system import certificates
 
 def issued():
     key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string("CN=test")
-    signed = certificates.builder(name, name, key, datetime.timedelta(days=1)).sign(key, hashes.SHA256())
+    signed = certificates.unsigned_certificate(name, name, key, datetime.timedelta(days=1)).sign(key, hashes.SHA256())
     return [
         pem.decode().strip() for pem in (signed.public_bytes(serialization.Encoding.PEM), certificates.private_pem(key))
     ]

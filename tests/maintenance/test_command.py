@@ -13,7 +13,7 @@ from chaosblink.experiments import resolver, watched_maintenance
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import command, output
-from chaosblink.system.environment import MAILBOX
+from chaosblink.system.environment import MAILBOX_VARIABLE
 from chaosblink.waiting import until
 from tests.support.recordings.maintenance import RUN, sent
 
@@ -110,6 +110,6 @@ def test_a_command_that_cannot_start_is_refused_first(words, said):
 
 @pytest.mark.parametrize("repeat", [{"confirm": True}, {"rounds": 2}, {"find_load": True}])
 def test_no_option_repeats_a_maintenance(repeat, tmp_path, monkeypatch):
-    monkeypatch.setenv(MAILBOX, str(tmp_path))
+    monkeypatch.setenv(MAILBOX_VARIABLE, str(tmp_path))
     with pytest.raises(PlatformError, match="only once"):
         resolver.choose(Options((watched_maintenance.NAME,), **repeat))

@@ -131,7 +131,7 @@ def test_a_step_takes_only_its_own_runs(home, scripts):
 def test_the_run_of_a_killed_night_is_kept(home):
     (step := home / "killed/defects/step-1").mkdir(parents=True)
     (step / steps.LOG).write_text("report: runs/1-local/index.html")
-    (steps.RUNS / "1-local").mkdir()
+    (steps.RUNS_FOLDER / "1-local").mkdir()
     night(home, "defects", "--night=killed")
     assert (step.with_name("interrupted-1") / "1-local").exists()
 

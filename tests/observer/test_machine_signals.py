@@ -19,18 +19,18 @@ TOLD = "some avg10=76.21 avg60=82.94 avg300=52.25 total=255246659\nfull avg10=0.
 def test_a_containers_own_file_comes_first(tmp_path: Path) -> None:
     container, host = tmp_path / "cpu.pressure", tmp_path / "cpu"
     host.write_text(TOLD)
-    assert machine.waited_us((container, host)) == 255_246_659
+    assert machine.cpu_pressure_us((container, host)) == 255_246_659
     container.write_text(TOLD.replace("255246659", "17"))
-    assert machine.waited_us((container, host)) == 17
+    assert machine.cpu_pressure_us((container, host)) == 17
 
 
 def test_a_kernel_without_pressure_stall_information_gives_no_signal(tmp_path: Path) -> None:
     (tmp_path / "empty").write_text("")
-    assert machine.waited_us((tmp_path / "none", tmp_path / "empty", tmp_path)) is None
+    assert machine.cpu_pressure_us((tmp_path / "none", tmp_path / "empty", tmp_path)) is None
 
 
 def test_a_sample_costs_a_few_milliseconds() -> None:
-    assert 0 < min(machine.sample().data["work_us"] for _ in range(5)) < 20_000
+    assert 0 < min(machine.run_benchmark().data["work_us"] for _ in range(5)) < 20_000
 
 
 def test_in_a_cluster_the_observer_records_the_pace_and_stolen_time(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,8 +14,8 @@ from blinkchamber import samplers
 from blinkchamber.samplers import read_processes
 from chaosblink.observer import processes
 from chaosblink.observer.machine import StealSampler
-from chaosblink.observer.processes import TICK_S, Process
-from chaosblink.observer.spec import Processes
+from chaosblink.observer.processes import CLOCK_TICK_S, Process
+from chaosblink.observer.spec import ProcessLocation
 from chaosblink.waiting import until
 
 RUN, WRITER, SERVER, BACKEND, SUCCESSOR, STRANGER, KERNEL = 100, 101, 200, 201, 202, 300, 2
@@ -40,7 +40,7 @@ class Machine:
     def percent(self) -> float | None:
         """What the next sample says, None for the first one."""
         seconds = [self.unseen, 0.0, sum(self.used.values()), 999.0, 0.0, self.interrupts, self.interrupts, self.stolen]
-        self._stat.write_text("cpu  " + " ".join(f"{s / TICK_S:.0f}" for s in seconds) + " 0 0\ncpu0 1 2 3\n")
+        self._stat.write_text("cpu  " + " ".join(f"{s / CLOCK_TICK_S:.0f}" for s in seconds) + " 0 0\ncpu0 1 2 3\n")
         processes = {
             pid: Process(pid, PARENTS.get(pid, 1), 1, cpu_s, 1, kernel=pid == KERNEL)
             for pid, cpu_s in self.used.items()
@@ -108,7 +108,7 @@ def test_killed_children_do_not_count_as_other_load_although_their_successors_hi
 
 
 def test_a_young_process_stays_with_its_instance_when_it_exits(tmp_path: Path) -> None:
-    sampler = samplers.CpuSampler({"postgresql-0": Processes(directory=str(tmp_path))})
+    sampler = samplers.CpuSampler({"postgresql-0": ProcessLocation(directory=str(tmp_path))})
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tmp_path) as child:
         assert sampler.members(read_processes()) == {"postgresql-0": [child.pid]}
         child.kill()

@@ -14,7 +14,7 @@ def test_a_signal_reaches_a_living_process():
     received = []
     before = signal.signal(signal.SIGUSR2, lambda number, _: received.append(number))
     try:
-        processes.send_to(processes.living([os.getpid()]), signal.SIGUSR2)
+        processes.signal_living(processes.start_ticks_of_living([os.getpid()]), signal.SIGUSR2)
         until(lambda: received, 10, "the signal arrives")
     finally:
         signal.signal(signal.SIGUSR2, before)
@@ -23,14 +23,14 @@ def test_a_signal_reaches_a_living_process():
 
 def test_a_pid_that_is_gone_or_reused_is_not_held():
     beyond_every_pid = 2**22 + 1
-    with processes.held({beyond_every_pid: 1, os.getpid(): -1}) as handles:
+    with processes.open_pidfds({beyond_every_pid: 1, os.getpid(): -1}) as handles:
         assert handles == {}
 
 
 def test_another_error_of_the_kernel_is_raised():
     with pytest.raises(OSError, match="Bad file descriptor"):
-        processes.send({os.getpid(): 2**30}, signal.SIGCONT)
+        processes.signal_pidfds({os.getpid(): 2**30}, signal.SIGCONT)
 
 
 def test_the_boot_clock_includes_all_time_awake():
-    assert time.monotonic() <= processes.since_boot() < time.time() / 2
+    assert time.monotonic() <= processes.seconds_since_boot() < time.time() / 2

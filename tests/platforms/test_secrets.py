@@ -54,10 +54,10 @@ def files():
     """Yield a valid file for each product in each place, and the fields that are new in it."""
     seen = set()
     for place, keys in PLACES.items():
-        for kind in plugins.installed("stores") if place == "endpoint" else components.describable():
+        for kind in plugins.installed("stores") if place == "endpoint" else components.platform_file_kinds():
             own = platform_file.schema({kind: keys})["properties"][kind]
             content = {kind: {key: NEEDED[key] for key in own["required"] if key not in keys} | keys}
-            if owner := components.entry_of(kind).account_of:
+            if owner := components.entry_class(kind).account_of:
                 needs = platform_file.schema({owner: keys})["properties"][owner]["required"]
                 content[owner] = {key: NEEDED[key] for key in needs if key not in keys} | keys
             new = [each for each in fields(own) if (each, place == "kubernetes") not in seen]

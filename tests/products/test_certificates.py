@@ -8,7 +8,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.system.certificates import builder, private_pem
+from chaosblink.system.certificates import private_pem, unsigned_certificate
 from tests.support.rule_checks import Rules
 from tests.support.servers.patroni_servers import MISSING
 from tests.support.servers.postgresql_servers import on_loopback
@@ -20,7 +20,7 @@ KEYS = {name: ec.generate_private_key(ec.SECP256R1()) for name in ("ca", "server
 def issue(folder, name, minutes):
     """Write a certificate that is an hour old, and has so many minutes left."""
     names = (x509.Name.from_rfc4514_string(f"CN={each}") for each in (name, "ca"))
-    made = builder(*names, KEYS[name], datetime.timedelta(minutes=minutes))
+    made = unsigned_certificate(*names, KEYS[name], datetime.timedelta(minutes=minutes))
     signed = made.add_extension(x509.BasicConstraints(name == "ca", None), True).sign(KEYS["ca"], hashes.SHA256())
     (folder / f"{name}.crt").write_bytes(signed.public_bytes(serialization.Encoding.PEM))
 

@@ -14,7 +14,7 @@ import requests
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink.components import https
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms.file.path_service import tls_context
 from chaosblink.products.redis import link, server
 from chaosblink.system.certificates import issue_files
@@ -26,7 +26,7 @@ HERE, DAY = "127.0.0.1", datetime.timedelta(days=1)
 def as_hvac(port, ca_file):
     with requests.Session() as session:
         session.trust_env = False
-        session.mount("https://", https.Named("server"))
+        session.mount("https://", https.FixedHostnameAdapter("server"))
         session.get(f"https://{HERE}:{port}", verify=ca_file, timeout=10)
 
 
@@ -43,7 +43,7 @@ def test_the_client_sends_its_request(client, tmp_path, monkeypatch):
     key, received = ec.generate_private_key(ec.SECP256R1()), []
     for name, content in issue_files(authority_without_key_usage("ca", key, DAY), key, DAY, ["server"], [HERE]).items():
         (tmp_path / name).write_bytes(content)
-    monkeypatch.setenv(TRUSTED_CA, ca_file := str(tmp_path / "ca.crt"))
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, ca_file := str(tmp_path / "ca.crt"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "tls.crt", tmp_path / "tls.key")
 

@@ -15,7 +15,7 @@ import pytest
 from redis.exceptions import ConnectionError as NoConnection
 
 from blinkchamber.chart.certificates import CertificateAuthority
-from chaosblink.components.tls import TRUSTED_CA, trust
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE, context_trusting
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.redis import server as redis
 
@@ -28,7 +28,10 @@ def postgresql(port: int, _ca_file: Path) -> None:
 
 
 def in_python(port: int, ca_file: Path) -> None:
-    with socket.create_connection((HERE, port)) as raw, trust(ca_file).wrap_socket(raw, server_hostname=HERE):
+    with (
+        socket.create_connection((HERE, port)) as raw,
+        context_trusting(ca_file).wrap_socket(raw, server_hostname=HERE),
+    ):
         pass
 
 
@@ -58,7 +61,7 @@ def serve(listener: socket.socket, context: ssl.SSLContext, asks_first: bool) ->
 def test_it_is_refused(client: str, wrong: str, told: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ours = CertificateAuthority("ours")
     (tmp_path / "ca.crt").write_bytes(ours.certificate())
-    monkeypatch.setenv(TRUSTED_CA, str(tmp_path / "ca.crt"))
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, str(tmp_path / "ca.crt"))
     made = {
         "expired": CertificateAuthority("ours", datetime.timedelta(minutes=-1)),
         "foreign": CertificateAuthority("foreign"),

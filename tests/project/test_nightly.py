@@ -54,7 +54,7 @@ def test_the_workflow_asks_the_platforms_question_every_night_and_the_rest_weekl
 
 @pytest.mark.parametrize("part", EXPERIMENTS)
 def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: 4)
+    monkeypatch.setattr("chaosblink.system.limits.physical_cores", lambda: 4)
     steps, known = PARTS[part].steps(Size()), experiment.installed_files()
     numbers = [map(int, shard or (1, 1)) for name, *shard in called("daily") + called("weekly") if name == part]
     shards = [steps[number - 1 :: count] for number, count in numbers]
@@ -65,7 +65,7 @@ def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatc
 
 
 def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: 4)
+    monkeypatch.setattr("chaosblink.system.limits.physical_cores", lambda: 4)
     twice = "vault-leader-kill"  # Vault's switchover is not in the gate, and is compared with it
     assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted(
         [*experiment.installed_files(), twice]
@@ -76,7 +76,7 @@ def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: p
 
 
 def test_two_cores_leave_out_the_loss_of_the_control_plane_and_say_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: 2)
+    monkeypatch.setattr("chaosblink.system.limits.physical_cores", lambda: 2)
     assert {"node-kill", "control-plane-kill", "node-pause"} - names("cluster") == {"control-plane-kill"}
     assert EXPERIMENTS["cluster"].left_out(Size())["control-plane-kill"] == "it needs 3 cores on kind"
 

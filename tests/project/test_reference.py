@@ -50,7 +50,7 @@ def editor() -> Draft7Validator:
 
 @pytest.fixture
 def read(tmp_path, monkeypatch):
-    monkeypatch.setitem(platform_file.urls.CALLERS, "DATABASE_URL", "postgresql://app:secret@db/orders")
+    monkeypatch.setitem(platform_file.urls.CALLERS_ENVIRONMENT, "DATABASE_URL", "postgresql://app:secret@db/orders")
 
     def parts(text: str) -> platform_file.Parts:
         (file := tmp_path / "servers.yaml").write_text(text)

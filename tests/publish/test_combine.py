@@ -47,7 +47,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def shards(recorded: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copytree(recorded, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("chaosblink.runs.run_folder.RUNS", tmp_path / "reports" / "runs")
+    monkeypatch.setattr("chaosblink.runs.run_folder.RUNS_FOLDER", tmp_path / "reports" / "runs")
 
 
 ONE, TWO, ALL = Path("one"), Path("two"), Path("all")

@@ -5,7 +5,7 @@ from dataclasses import asdict, replace
 
 import pytest
 
-from chaosblink.components.waits import LEADER, PROXY, Wait
+from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, FailoverWait
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.products.postgresql.waits import patroni_waits
@@ -21,8 +21,8 @@ from chaosblink.signoff.comparison import compare
 from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role
 from tests.support.synthetic_run import build
 
-TTL = Wait(LEADER, 7000, 10_000, "The key lasts 10 s", ("ttl",), only_if_sudden=True)
-CHECKS = Wait(PROXY, 0, 30_000, "It checks every 30 s", ("period",), from_fault=True, proxy="the pooler")
+TTL = FailoverWait(LEADER_STAGE, 7000, 10_000, "The key lasts 10 s", ("ttl",), only_if_sudden=True)
+CHECKS = FailoverWait(PROXY_STAGE, 0, 30_000, "It checks every 30 s", ("period",), from_fault=True, proxy="the pooler")
 
 
 def said(leader=9, fresh=25, pool=0, *, waits=(TTL, CHECKS), fault="kill", by="postgresql-1", undone=0, **more):
@@ -59,7 +59,7 @@ def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():
         {"by": "postgresql-0"},
         {"undone": 7},
         {"settings": {"victims": ["postgresql-2"]}},
-        {"waits": [Wait(LEADER, 0, 900, "It waits 0.9 s", ("ttl",))], "leader": 2},
+        {"waits": [FailoverWait(LEADER_STAGE, 0, 900, "It waits 0.9 s", ("ttl",))], "leader": 2},
     ],
     ids=["sooner", "later", "planned", "in order", "restarted", "our undo", "another victim", "mostly work"],
 )
@@ -104,7 +104,7 @@ def test_a_recording_alone_gives_the_sentence_and_one_without_waits_still_opens(
     render(run)
     [fault] = summary.read(run).faults
     assert NOT_READ in fault.explanation
-    wait = Wait(LEADER, 0, fault.spent[0].end_ms, "It <b>waits", ("a<b",))
+    wait = FailoverWait(LEADER_STAGE, 0, fault.spent[0].end_ms, "It <b>waits", ("a<b",))
     [file] = run.glob("*/round-01/round.json")
     file.write_text(json.dumps(json.loads(file.read_text()) | {"waits": [asdict(wait)]}))
     page = render(run).read_text()

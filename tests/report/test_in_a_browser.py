@@ -31,7 +31,7 @@ from chaosblink.report.overview.summary import read
 from chaosblink.report.page import write_page
 from chaosblink.report.wording import title
 from chaosblink.signoff.signature import Decision
-from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS_FOLDER
 from tests.support.recordings.red_run import DATA
 from tests.support.synthetic_run import build
 
@@ -227,7 +227,9 @@ def test_the_signed_decision_on_a_long_red_run_fits_on_the_first_sheet(
 ) -> None:
     """With a baseline, a signature, and a broken fault for every experiment that exists."""
     summary = read(run)
-    faults = [replace(summary.faults[0], title=title(file.stem)) for file in kinds.files_in(EXPERIMENTS).values()]
+    faults = [
+        replace(summary.faults[0], title=title(file.stem)) for file in kinds.files_in(EXPERIMENTS_FOLDER).values()
+    ]
     monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: replace(summary, faults=faults))
     waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * 8
     decision = Decision(

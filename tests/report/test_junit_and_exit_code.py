@@ -127,7 +127,7 @@ def ran(tmp_path, monkeypatch, key):
     target = Target()
     vars(target).update(name="x", kind="local", options="", settings={}, facts=dict, hold=nullcontext)
     vars(target).update(cannot=lambda _: "", instances=lambda name: [name])
-    every = run.plugins.every
+    every = run.plugins.load_all
 
     def ran(case, name="run", chosen=KILL, baseline=None, ms=1000, also=()):
         def rounds(_target, folder, its, due, *_):
@@ -157,7 +157,9 @@ def ran(tmp_path, monkeypatch, key):
             raise SystemExit(run.run_experiments(target, found, options, print, Earlier(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
-        monkeypatch.setattr(run.plugins, "every", lambda group: {"own": suite} if group == "suites" else every(group))
+        monkeypatch.setattr(
+            run.plugins, "load_all", lambda group: {"own": suite} if group == "suites" else every(group)
+        )
         monkeypatch.setattr(run.run_folder, "reserve_folder", lambda _: tmp_path / name)
         return CliRunner().invoke(command, catch_exceptions=False)
 

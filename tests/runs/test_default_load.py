@@ -27,7 +27,7 @@ class Unreachable(Target):
     def instances(self, _component=None):
         return [SimpleNamespace(name="db", component="nothing")]
 
-    def whereabouts(self, _instance):
+    def local_process_location(self, _instance):
         return {"directory": "/nowhere"} if self._local else {}
 
     def extras(self):

@@ -15,7 +15,7 @@ from blinkchamber.locations import SUITES
 from blinkchamber.runs import suites
 from chaosblink.experiments import plan
 from chaosblink.recording import own_tests
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from tests.support import synthetic_run
 
 SUITE = """
@@ -76,7 +76,7 @@ def test_our_tests_of_failovers_do_not_judge_the_servers_of_a_platform_file(monk
     kept = SimpleNamespace(verdicts=[SimpleNamespace(verdict="pass")])
     session = SimpleNamespace(experiments=["redis-master-kill"], recording=lambda _: kept)
     assert suites._failover_files(session) == [SUITES / "redis/test_failover.py"]
-    monkeypatch.setenv(DESCRIPTION, "servers.json")
+    monkeypatch.setenv(PLATFORM_FILE_VARIABLE, "servers.json")
     assert suites._failover_files(session) == []
 
 

@@ -62,7 +62,7 @@ def test_a_write_is_tried_again_only_if_the_disk_was_full(tmp_path: Path) -> Non
             if errors:
                 raise errors.pop()
         except OSError as error:
-            raise text_files.unwritten(tmp_path, error) from None
+            raise text_files.write_error(tmp_path, error) from None
         (tmp_path / "written").touch()
 
     own_trouble.retry_if_disk_full(tmp_path, write)

@@ -128,7 +128,7 @@ def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path)
 
 def own_path(folder: Path, **settings: str) -> tuple[Spec, PathSpec]:
     told = Spec("run", str(folder), [], [], services={"http-cart": Service(settings=settings)})
-    return told, workload.own_paths(told)[0]
+    return told, workload.application_paths(told)[0]
 
 
 @pytest.mark.parametrize(("limit", "limit_ms", "deadline_ms"), [("250ms", 250, 5000), ("8", 8000, 8000)])

@@ -14,7 +14,7 @@ from chaosblink.runs import rejoining
 def test_the_servers_are_asked_from_the_end_of_the_last_fault_until_they_are_redundant(tmp_path, monkeypatch):
     answers, marks, timeline = iter([Redundancy(False, "r1 is down"), Redundancy(True, "")]), [], tmp_path / "timeline"
     servers = SimpleNamespace(name="redis", redundant=lambda: next(answers))
-    monkeypatch.setattr(rejoining.components, "of", lambda *_: servers)
+    monkeypatch.setattr(rejoining.components, "for_target", lambda *_: servers)
     target = object.__new__(FileTarget)
     target.parts = Parts({"redis": {"containers": ["r1", "r2"]}})
     own = Experiment("mine", Path("mine.yaml"), {}, component="redis")

@@ -38,7 +38,7 @@ def test_a_rule_that_soon_holds_is_not_broken(monkeypatch):
 def test_a_test_is_decided_by_its_own_assertions_even_in_a_job(monkeypatch, tmp_path):
     monkeypatch.delenv(PYTEST_PID_VARIABLE, raising=False)
     monkeypatch.setattr(rule_verdicts, "in_pod", lambda: True)
-    monkeypatch.setattr(rule_verdicts, "MOUNTED", tmp_path)
+    monkeypatch.setattr(rule_verdicts, "POD_MOUNTS_FOLDER", tmp_path)
     assert rule_verdicts.are_wanted()
     with monkeypatch.context() as started_by_a_test:
         started_by_a_test.setenv(PYTEST_PID_VARIABLE, "")

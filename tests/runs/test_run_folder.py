@@ -21,7 +21,7 @@ from tests.support.fake_target import fake_target
 
 @pytest.fixture(autouse=True)
 def _installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(run_folder, "RUNS", Path("reports/runs"))
+    monkeypatch.setattr(run_folder, "RUNS_FOLDER", Path("reports/runs"))
 
 
 def test_the_run_folder_is_valid_from_another_working_directory(

@@ -143,7 +143,7 @@ def test_a_storm_and_a_round_with_a_tests_block_are_not_repeated(
     if kind == "storm":
         monkeypatch.setattr(experiment.Experiment, "storm_s", 60)
     else:
-        monkeypatch.setenv(run.for_pytest.BLOCK, "block")
+        monkeypatch.setenv(run.for_pytest.BLOCK_FOLDER_VARIABLE, "block")
     session.recording("edge-kill")
     assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
 
@@ -202,7 +202,7 @@ def test_a_third_false_start_is_missing_data(session: run.Session, rounds: Round
 def test_only_an_error_before_the_fault_on_a_saturated_machine_is_a_false_start(
     waited: tuple[Any, Any], released: bool, excused: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(false_start, "waited_us", iter(waited).__next__)
+    monkeypatch.setattr(false_start, "cpu_pressure_us", iter(waited).__next__)
     if released:
         (tmp_path / "go").touch()
     with (
@@ -259,7 +259,7 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     ],
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
-    monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: cores)
+    monkeypatch.setattr("chaosblink.system.limits.physical_cores", lambda: cores)
     monkeypatch.setattr(
         session._target,
         "too_small",
@@ -305,7 +305,7 @@ def test_a_machine_that_is_too_small_stops_the_run_and_the_load_never_changes(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     tries = starving(rounds, 1, monkeypatch)
-    session._target.lighter = lambda: "--set mail.enabled=false"
+    session._target.option_for_fewer_servers = lambda: "--set mail.enabled=false"
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])
     assert tries == [run.rates.FULL_PACE] * 3
     assert {len(each.measured.rounds) for each in first} == {1}

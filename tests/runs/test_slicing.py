@@ -51,9 +51,9 @@ def test_no_round_no_file(tmp_path: Path) -> None:
 def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, monkeypatch):
     stored = ["stock-not-logged-yet"]
     monkeypatch.setattr(
-        "chaosblink.runs.background_clients.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)]
+        "chaosblink.runs.background_clients.read_all_stores", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)]
     )
-    monkeypatch.setattr("chaosblink.clients.stores.written_to", lambda _: [])
+    monkeypatch.setattr("chaosblink.clients.stores.names_on_platform", lambda _: [])
     clients = BackgroundClients(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
     clients.spec = make_dataclass("Spec", ["paths", "instances"])([], [])
     (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)

@@ -24,7 +24,7 @@ def program(tmp_path, monkeypatch):
     for name in ("bash", "cp", "cat", "dirname", "git", "grep", "id", "make", "mkdir", "mktemp", "rm", "tar"):
         (tmp_path / name).symlink_to(shutil.which(name))
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(preflight, "minimal", lambda: {"PATH": str(tmp_path)})
+    monkeypatch.setattr(preflight, "server_environment", lambda: {"PATH": str(tmp_path)})
     monkeypatch.setattr(preflight, "pg_bin", lambda: "")
 
     def add(name, script):

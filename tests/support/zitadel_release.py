@@ -10,11 +10,11 @@ from pathlib import Path
 
 import yaml
 
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
 CHECKSUM = "CHAOSBLINK_ZITADEL_CHECKSUM"
-VERSION = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["image"]["tag"]
+VERSION = yaml.safe_load((PLATFORM_FOLDER / "upstream/zitadel.yaml").read_text())["image"]["tag"]
 NAME = f"zitadel-linux-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}"
 PROGRAM = f"#!/bin/sh\necho zitadel version {VERSION}\n".encode()
 

@@ -43,7 +43,7 @@ def _called_by_somebody() -> Iterator[None]:
 
 
 def test_a_server_inherits_only_extra_path_folders_from_its_caller() -> None:
-    variables = environment.minimal(DATA="/data")
+    variables = environment.server_environment(DATA="/data")
     assert set(variables) == {"DATA", "LC_ALL", "PATH"}
     folders = variables["PATH"].split(":")
     assert folders.index("/usr/sbin") < folders.index("/home/someone/bin")
@@ -52,7 +52,7 @@ def test_a_server_inherits_only_extra_path_folders_from_its_caller() -> None:
 
 def test_a_process_of_the_suite_finds_the_platform_and_no_proxy() -> None:
     os.environ["CHAOSBLINK_STATE"] = "/state"
-    variables = environment.clean(LOGIN_USERS="3")
+    variables = environment.suite_environment(LOGIN_USERS="3")
     assert variables["CHAOSBLINK_STATE"] == "/state"
     assert variables["KUBECONFIG"] == HOSTILE["KUBECONFIG"]
     assert variables["LOGIN_USERS"] == "3"
@@ -60,7 +60,7 @@ def test_a_process_of_the_suite_finds_the_platform_and_no_proxy() -> None:
 
 
 def test_a_tool_reaches_what_its_caller_reaches_and_answers_in_english() -> None:
-    variables = environment.for_tools()
+    variables = environment.tool_environment()
     assert {"ALL_PROXY", "DOCKER_HOST", "HTTPS_PROXY", "KUBECONFIG", "http_proxy"} <= set(variables)
     assert "LANGUAGE" not in variables
     assert variables["LC_ALL"] == "C.UTF-8"
@@ -69,19 +69,19 @@ def test_a_tool_reaches_what_its_caller_reaches_and_answers_in_english() -> None
 
 
 def test_libraries_ignore_the_callers_settings_and_a_cluster_keeps_its_proxy() -> None:
-    environment.isolate()
+    environment.drop_foreign_variables()
     assert not {"PGSSLMODE", "PYTEST_ADDOPTS", "VAULT_NAMESPACE"} & set(os.environ)
     assert hvac.get_token_from_env() != HOSTILE["VAULT_TOKEN"]
     assert getproxies()["https"] == HOSTILE["HTTPS_PROXY"]
 
 
 def test_a_process_with_a_local_platform_uses_no_proxy() -> None:
-    environment.forget_network()
+    environment.drop_network_variables()
     assert getproxies() == {}
     assert requests.utils.get_environ_proxies("https://198.18.0.30:8200", no_proxy=None) == {}
 
 
-@pytest.mark.parametrize("how", [{"PYTHONIOENCODING": "ascii"}, {terminal.ENCODING: "ascii"}])
+@pytest.mark.parametrize("how", [{"PYTHONIOENCODING": "ascii"}, {terminal.ENCODING_VARIABLE: "ascii"}])
 def test_any_text_is_printed_on_a_terminal_without_unicode(how: dict[str, str]) -> None:
     script = "from chaosblink.system.terminal import use_utf8; use_utf8(); print('\u2713 \u2717 a\u2013b \u4f1a')"
     done = subprocess.run([sys.executable, "-c", script], env=how, capture_output=True, check=True)
@@ -99,5 +99,5 @@ def test_files_are_utf8_whatever_the_locale(tmp_path: Path) -> None:
 def test_a_user_without_name_and_home_gets_a_home(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("HOME")
     monkeypatch.setattr(os.path, "expanduser", lambda path: path)  # what Python does for a user id without an entry
-    environment.isolate()
+    environment.drop_foreign_variables()
     assert os.environ["HOME"] == "/"

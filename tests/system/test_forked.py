@@ -83,4 +83,4 @@ def test_neither_a_long_tmpdir_nor_the_files_of_the_current_folder_matter(tmp_pa
 
 def test_every_preloaded_module_exists() -> None:
     """The fork server ignores a module that it cannot import, and each program would silently start slower."""
-    assert "round" in plugins.every("preload")
+    assert "round" in plugins.load_all("preload")

@@ -39,8 +39,8 @@ SECRET = "Example20Word"
 def test_a_secret_in_a_command_is_also_removed_where_it_stands_alone(command):
     command = command.replace("X-", "x-").replace("X", SECRET)
     assert SECRET not in redaction.redacted(command)
-    redaction.learn(command)
-    assert redaction.without_known(f"refused: {SECRET}.") == "refused: [left out]."
+    redaction.learn_secrets_in_text(command)
+    assert redaction.without_known_secrets(f"refused: {SECRET}.") == "refused: [left out]."
 
 
 def test_a_password_in_a_url_may_have_a_slash():
@@ -51,12 +51,12 @@ def test_a_password_in_a_url_may_have_a_slash():
 
 @pytest.mark.parametrize("secret", ["redis-1", "round-01", "redis-master-kill"])
 def test_a_secret_that_is_one_of_our_own_names_does_not_damage_a_recording(secret, tmp_path):
-    redaction.remember(secret)
+    redaction.remember_secret(secret)
     Parts({"redis": {"processes": {"a": "127.0.0.1:6379"}}})
     fields = dict.fromkeys(plan.PlannedRound.__dataclass_fields__, 1) | {"folder": "redis-master-kill/round-01"}
     plan.write([plan.PlannedRound(**fields)], 1, tmp_path)
     line = '{"path": "redis-1/persistent", "folder": "redis-master-kill/round-01"}'
-    assert redaction.without_known(line) == line
+    assert redaction.without_known_secrets(line) == line
 
 
 @pytest.mark.parametrize("kind", ["env", "file"])
@@ -72,26 +72,26 @@ def test_the_rest_of_a_command_stays_readable():
 
 
 def test_a_weak_password_is_removed_only_in_its_form():
-    redaction.learn("redis-server --requirepass redis; git clone ssh://deploy@host; a basic cache")
+    redaction.learn_secrets_in_text("redis-server --requirepass redis; git clone ssh://deploy@host; a basic cache")
     said = "redis is a basic cache; deploy it with --requirepass redis;"
-    assert redaction.without_known(said) == "redis is a basic cache; deploy it with --requirepass [left out]"
+    assert redaction.without_known_secrets(said) == "redis is a basic cache; deploy it with --requirepass [left out]"
 
 
 def test_a_password_within_a_servers_name_leaves_the_name_whole():
-    redaction.remember("cluster1")
-    redaction.keep_names(["cluster1-a"])
-    assert redaction.without_known("cluster1-a") == "cluster1-a"
+    redaction.remember_secret("cluster1")
+    redaction.protect_names(["cluster1-a"])
+    assert redaction.without_known_secrets("cluster1-a") == "cluster1-a"
 
 
 def test_the_place_of_a_secret_is_no_secret():
     values = {"redis": {"secret": "cache-1", "keys": {"password": "key-1"}, "account": {"password": "env:PW1"}}}
-    redaction.learn_values(values)
+    redaction.learn_secrets_in_values(values)
     redaction.learn_from_caller(["allow", "--pull-secret", "cache-1"])
     assert redaction.redacted_values(values) == values
 
 
 def test_files_get_no_secret_and_stay_valid(tmp_path):
-    redaction.remember(secret := 'Ex"am\\ple<20')
+    redaction.remember_secret(secret := 'Ex"am\\ple<20')
     text_files.write_text(tmp_path / "a.json", json.dumps({"text": secret}))
     append_records(tmp_path / "b.jsonl", [Event(1, "mark", {"text": secret})])
     (tmp_path / "c.json").write_text(json.dumps({"text": secret}))

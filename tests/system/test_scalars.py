@@ -18,7 +18,7 @@ from chaosblink.system import scalars, yaml_files
     ],
 )
 def test_a_duration_is_read_as_people_write_it(text, seconds):
-    assert scalars.duration(text) == seconds
+    assert scalars.parse_duration(text) == seconds
 
 
 @pytest.mark.parametrize(
@@ -26,29 +26,34 @@ def test_a_duration_is_read_as_people_write_it(text, seconds):
 )
 def test_a_doubtful_duration_is_refused(text):
     with pytest.raises(ValueError, match="a duration, as in 30, 90s"):
-        scalars.duration(text)
+        scalars.parse_duration(text)
 
 
 def test_a_bare_number_has_the_unit_that_is_asked_for():
-    assert [scalars.whole_duration(text, "ms") for text in ("100", "100ms", "0.1s", "1.250s")] == [100, 100, 100, 1250]
+    assert [scalars.parse_whole_duration(text, "ms") for text in ("100", "100ms", "0.1s", "1.250s")] == [
+        100,
+        100,
+        100,
+        1250,
+    ]
     with pytest.raises(ValueError, match="whole seconds"):
-        scalars.whole_duration("1500ms")
+        scalars.parse_whole_duration("1500ms")
 
 
 @pytest.mark.parametrize("text", ["8.000", "8,000", "2.5", "0x10", "ten", True, "\N{ARABIC-INDIC DIGIT THREE}"])
 def test_a_doubtful_whole_number_is_refused(text):
     with pytest.raises(ValueError, match="a whole number"):
-        scalars.whole(text)
+        scalars.parse_whole_number(text)
 
 
 def test_yaml_has_no_octal_and_no_base_60(tmp_path):
-    assert yaml_files.parsed("[010, 12:30, '010', 8_000, no]", tmp_path) == [10, "12:30", "010", 8000, False]
+    assert yaml_files.parse_yaml("[010, 12:30, '010', 8_000, no]", tmp_path) == [10, "12:30", "010", 8000, False]
 
 
 def test_yaml_can_keep_what_was_written(tmp_path):
-    found = yaml_files.parsed("base: &base {on: [no, 1.10, 010, ~]}\nmine: {<<: *base}", tmp_path, written=True)
-    assert scalars.as_written(found["mine"]) == {"on": ["no", "1.10", "010", None]}
-    assert scalars.meant(found["mine"]) == {"on": [False, 1.1, 8, None]}
+    found = yaml_files.parse_yaml("base: &base {on: [no, 1.10, 010, ~]}\nmine: {<<: *base}", tmp_path, written=True)
+    assert scalars.with_written_text(found["mine"]) == {"on": ["no", "1.10", "010", None]}
+    assert scalars.with_yaml_meanings(found["mine"]) == {"on": [False, 1.1, 8, None]}
 
 
 @pytest.mark.parametrize("port", ["5432", "'5432'", "05432"])

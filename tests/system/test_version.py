@@ -54,14 +54,14 @@ def test_a_checkout_names_its_commit_and_what_differs_from_it(tmp_path: Path) ->
 def test_a_repository_around_an_unpacked_archive_is_not_asked(tmp_path: Path) -> None:
     checkout = copied(tmp_path / "unpacked")
     committed(tmp_path)
-    assert commit_of(checkout) == version.UNKNOWN
+    assert commit_of(checkout) == version.UNKNOWN_COMMIT
 
 
 def test_without_git_no_commit_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     checkout = copied(tmp_path)
     committed(checkout)
     monkeypatch.setenv("PATH", "")
-    assert commit_of(checkout) == version.UNKNOWN
+    assert commit_of(checkout) == version.UNKNOWN_COMMIT
 
 
 def test_an_installed_package_names_the_commit_that_the_build_wrote_down(tmp_path: Path) -> None:
@@ -72,18 +72,21 @@ def test_an_installed_package_names_the_commit_that_the_build_wrote_down(tmp_pat
 
 
 def test_the_subject_is_the_users_commit_and_never_ours(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(subject.VARIABLE, raising=False)
+    monkeypatch.delenv(subject.SUBJECT_VARIABLE, raising=False)
     (file := tmp_path / "platform.yaml").touch()
-    assert not subject.current(file)
+    assert not subject.current_subject(file)
     head = committed(tmp_path)
-    assert subject.matches(subject.current(file), head)
+    assert subject.subjects_match(subject.current_subject(file), head)
     file.write_text("changed")
-    assert not subject.matches(subject.current(file), head)
-    monkeypatch.setenv(subject.VARIABLE, "2.4.100-rc1")
-    assert [subject.matches(subject.current(file), each) for each in ("2.4.100-rc1", "2.4.100")] == [True, False]
+    assert not subject.subjects_match(subject.current_subject(file), head)
+    monkeypatch.setenv(subject.SUBJECT_VARIABLE, "2.4.100-rc1")
+    assert [subject.subjects_match(subject.current_subject(file), each) for each in ("2.4.100-rc1", "2.4.100")] == [
+        True,
+        False,
+    ]
 
 
 @pytest.mark.parametrize("stated", ["a\nb", "$(HOME)", "x" * 201])
 def test_an_unusable_subject_is_refused(stated: str) -> None:
     with pytest.raises(PlatformError, match="--subject"):
-        subject.checked(stated)
+        subject.validate_subject(stated)

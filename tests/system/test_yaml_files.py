@@ -33,7 +33,7 @@ def test_a_text_beyond_a_limit_is_refused_by_every_reader(case):
     text, cause = BEYOND[case]
     for written in (False, True):
         with pytest.raises(FileError, match=rf"^mine.yaml, line \d+: .*{cause}"):
-            yaml_files.parsed(text, Path("mine.yaml"), written)
+            yaml_files.parse_yaml(text, Path("mine.yaml"), written)
     with pytest.raises(yaml.YAMLError, match=cause):
         yaml_files.load(text)
     with pytest.raises(yaml.YAMLError, match=cause):

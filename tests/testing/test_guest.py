@@ -59,13 +59,13 @@ def test_a_project_that_does_not_use_it_keeps_its_names_and_imports_nothing_more
     ],
 )
 def test_a_block_is_refused_before_any_server_is_touched(monkeypatch, tmp_path, name, entry, why):
-    monkeypatch.setenv(for_pytest.BLOCK, str(tmp_path))
+    monkeypatch.setenv(for_pytest.BLOCK_FOLDER_VARIABLE, str(tmp_path))
     with pytest.raises(PlatformError, match=why):
         resolver.choose(Options((name,)), Parts({"postgresql": DATABASE | entry}))
 
 
 def test_a_fault_lasts_until_the_block_ends_although_every_client_is_served(monkeypatch, tmp_path):
-    monkeypatch.setenv(for_pytest.BLOCK, str(tmp_path))
+    monkeypatch.setenv(for_pytest.BLOCK_FOLDER_VARIABLE, str(tmp_path))
     monkeypatch.setattr(fault_hold, "LOOK_EVERY_S", 0)
     waiting_file_for(tmp_path / HOLD).touch()
     held = fault_hold.FaultHold(tmp_path, SimpleNamespace(unserved=lambda *_: []), bound_s=1, slowest_ms=50)

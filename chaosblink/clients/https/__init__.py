@@ -17,15 +17,15 @@ from typing import Any
 import aiohttp
 from aiohttp.abc import AbstractResolver, ResolveResult
 
-from chaosblink.clients.connections import Attempt, turns
-from chaosblink.components import names
-from chaosblink.components.tls import trust
+from chaosblink.clients.connections import Attempt, rotate_addresses
+from chaosblink.components import dns_cache
+from chaosblink.components.tls import context_trusting
 from chaosblink.instances import split_hosts
 
-__all__ = ["Addresses", "session", "trust"]
+__all__ = ["FixedHostsResolver", "context_trusting", "session"]
 
 
-class Addresses(AbstractResolver):
+class FixedHostsResolver(AbstractResolver):
     """Resolves every name to the given hosts' latest addresses, so that no request waits for a name server.
 
     aiohttp tries them in order, and the next one after a refusal or after 250 ms without an answer.
@@ -45,7 +45,7 @@ class Addresses(AbstractResolver):
                 hostname=host, host=address, port=own_port, family=family, proto=0, flags=socket.AI_NUMERICHOST
             )
             for name, own_port in split_hosts(hosts, port)  # splits `a,b:8443`
-            for address in names.addresses(name)  # from a cache that a thread keeps fresh
+            for address in dns_cache.addresses(name)  # from a cache that a thread keeps fresh
         ]
         if not results:
             raise socket.gaierror(socket.EAI_NONAME, f"{hosts} has no address")
@@ -60,15 +60,15 @@ def session(
 ) -> aiohttp.ClientSession:
     """Return a client with at most `limit` connections; a fresh one closes each connection after its answer.
 
-    `address` is one address, several separated by commas, or a rotation from `connections.turns` that clients share.
-    Each request must pass `trace_request_ctx=attempt`: the attempt counts as sent from the moment a connection is
-    available, which errs on the side of unknown.
+    `address` is one address, several separated by commas, or a rotation from `connections.rotate_addresses` that
+    clients share. Each request must pass `trace_request_ctx=attempt`: the attempt counts as sent from the moment a
+    connection is available, which errs on the side of unknown.
     """
     if isinstance(address, str):
-        names.prepare(*(host for host, _ in split_hosts(address)))  # resolve them now, and not during a request
-        address = turns(address)
+        dns_cache.preload(*(host for host, _ in split_hosts(address)))  # resolve them now, and not during a request
+        address = rotate_addresses(address)
     connector = aiohttp.TCPConnector(
-        resolver=Addresses(address),
+        resolver=FixedHostsResolver(address),
         ssl=context,
         limit=limit,
         force_close=fresh,
@@ -121,7 +121,7 @@ def _trace_that_forbids_retry() -> aiohttp.TraceConfig:
     return trace
 
 
-class _Resetting(aiohttp.TCPConnector):
+class _ResettingConnector(aiohttp.TCPConnector):
     """A connector whose connections end with a reset. TIME_WAIT would use up the local ports at 470 a second."""
 
     async def connect(self, *arguments: Any, **options: Any) -> aiohttp.connector.Connection:
@@ -136,5 +136,5 @@ class _Resetting(aiohttp.TCPConnector):
 def session_for_one_request(trace: aiohttp.TraceConfig) -> aiohttp.ClientSession:
     """Return a client that sends its request once, and tells the server that the connection ends with the answer."""
     return aiohttp.ClientSession(
-        connector=_Resetting(force_close=True), trace_configs=[trace, _trace_that_forbids_retry()]
+        connector=_ResettingConnector(force_close=True), trace_configs=[trace, _trace_that_forbids_retry()]
     )

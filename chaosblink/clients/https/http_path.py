@@ -20,7 +20,16 @@ from urllib.parse import urljoin, urlsplit
 
 from chaosblink.clients.connections import Attempt, Path, Refused
 from chaosblink.clients.https.account import Account
-from chaosblink.clients.https.request import ANSWER, MAIN, Mismatch, Reply, Request, merged_headers, new_id, requests_of
+from chaosblink.clients.https.request import (
+    MAIN_REQUEST,
+    STEP_ANSWER,
+    Mismatch,
+    Reply,
+    Request,
+    configured_requests,
+    merged_headers,
+    new_write_id,
+)
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK_KEY, Outcome, store_of
 from chaosblink.platforms.file.path_keys import ASSIGNED_ID_PLACEHOLDER, LOCATION_PLACEHOLDER, LOGIN, LOGIN_PLACEHOLDER
@@ -74,8 +83,8 @@ class HttpPath(Path):
             raise ValueError(f"{path.path} needs an entry in `paths`")
         service = spec.services[store_of(path.path)]
         self.account = Account(service)
-        self._requests = requests_of(service, self.account.trust)
-        self._main = self._requests[MAIN]
+        self._requests = configured_requests(service, self.account.trust)
+        self._main = self._requests[MAIN_REQUEST]
         self.read_back = self._requests.get(READ_BACK_KEY)
         self.assigned = self.read_back.uses(ASSIGNED_ID_PLACEHOLDER) if self.read_back else []
         """The placeholders of `read_back` that the answer to a write fills in."""
@@ -95,8 +104,8 @@ class HttpPath(Path):
 
     async def operate(self, attempt: Attempt) -> None:
         """Send the request with a new id; Refused unless the answer has the expected status and text."""
-        attempt.id = new_id()
-        reply = await self.ask(MAIN, attempt)
+        attempt.id = new_write_id()
+        reply = await self.ask(MAIN_REQUEST, attempt)
         if mismatch := self._mismatch(self._main, reply, attempt.id):
             raise self._refused(attempt, *mismatch)
         values = {
@@ -182,7 +191,7 @@ class HttpPath(Path):
         request = self._requests[key]
         inherited = {}
         if key != LOGIN and self._goes_to_main_server(request):
-            inherited = merged_headers(self._cookies(), self._main.headers, self.account.from_files(MAIN))
+            inherited = merged_headers(self._cookies(), self._main.headers, self.account.from_files(MAIN_REQUEST))
             inherited = {name: value for name, value in inherited.items() if name.lower() != "content-type"}
         headers = merged_headers(inherited, request.headers, self.account.from_files(key))
         return replace(request, headers=headers, values={**self._session, **values})
@@ -200,7 +209,7 @@ class HttpPath(Path):
         pairs = [f"{key[len(_COOKIE) : -1]}={value}" for key, value in self._session.items() if key.startswith(_COOKIE)]
         if not pairs:
             return {}
-        hosts = {urlsplit(self._requests[key].settings["url"]).hostname for key in (MAIN, LOGIN)}
+        hosts = {urlsplit(self._requests[key].settings["url"]).hostname for key in (MAIN_REQUEST, LOGIN)}
         return {"Cookie": "; ".join(pairs)} if len(hosts) == 1 else {}
 
     async def _renew(self, expired: dict[str, str], attempt: Attempt) -> None:
@@ -215,7 +224,7 @@ class HttpPath(Path):
     async def _log_in(self) -> None:
         """Send the login request, and keep the new session or the reason why there is none."""
         request = self._prepared(LOGIN, {})
-        reply = await request.send(Attempt(new_id(), due=0, start=0, deadline_s=0))  # a login is not recorded
+        reply = await request.send(Attempt(new_write_id(), due=0, start=0, deadline_s=0))  # a login is not recorded
         needed = [placeholder for other in self._requests.values() for placeholder in other.uses(LOGIN_PLACEHOLDER)]
         # A needed cookie stays empty unless the answer sets it.
         session = {each: "" if each.startswith(_COOKIE) else reply.value(each) for each in needed}
@@ -272,6 +281,6 @@ class HttpPath(Path):
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Return `fail`, or `unknown` for a write that reached the application, which may have stored it."""
         reason = str(error) if isinstance(error, Refused | TimeoutError) else type(error).__name__
-        if self.read_back and attempt.step == ANSWER:
+        if self.read_back and attempt.step == STEP_ANSWER:
             return "unknown", reason
         return "fail", reason

@@ -1,7 +1,7 @@
 """Finds lost writes in the user's own application: after a fault, asks it over HTTP for each acknowledged write.
 
 The user describes the application as "paths". Each has a request that writes an id, and a request `read_back` that
-looks for one. `final_reads` is called after recovery, and `problem` before the first fault.
+looks for one. `final_reads` is called after recovery, and `why_unusable` before the first fault.
 
 A missing write counts as lost only if three doubts are ruled out:
 
@@ -24,26 +24,28 @@ import tenacity
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.http_path import HttpPath
-from chaosblink.clients.https.request import LONGEST_ANSWER, new_id
+from chaosblink.clients.https.request import MAX_ANSWER_BYTES, new_write_id
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK_KEY, USER_PATH_PREFIX, FinalRead, Operation, read_operations, store_of
 from chaosblink.platforms.file.path_keys import FINDS_OLD_WRITES, NOT_FOUND_STATUSES
 from chaosblink.recording.files import HISTORY
 
-AT_ONCE = 4
+CONCURRENT_READS = 4
 """Requests that may be open at the same time."""
-AGAIN_S = 0.5
+RETRY_AFTER_S = 0.5
 """Seconds before a request is repeated."""
-LATE_S = 5.0
+LATE_WRITE_GRACE_S = 5.0
 """A missing write is lost only after this many seconds in which no other has turned up: a queue may still hold it."""
-NO_ANSWER = (aiohttp.ClientError, OSError, ValueError)
+NETWORK_ERRORS = (aiohttp.ClientError, OSError, ValueError)
 # Parts of messages to the user.
-BY_SERVER = 'if the server assigns the id, write "{answer.id}" or "{location}" as in docs/guides/your-application.md'
-TOO_OLD = (
+HINT_SERVER_ASSIGNS_ID = (
+    'if the server assigns the id, write "{answer.id}" or "{location}" as in docs/guides/your-application.md'
+)
+MAY_HAVE_EXPIRED = (
     "but so are all older ones, as in a paged list or after an expiry. Let `read_back` ask for one write, perhaps by "
     f'"{{answer.id}}"; if it does, and nothing expires, add `{FINDS_OLD_WRITES}: true` to it'
 )
-OTHER_ANSWER = (
+MAY_BE_ERROR_PAGES = (
     "but their answers differed from those of all stored writes, and may have been errors. Add `contains` to the path, "
     "with a text that only a success has"
 )
@@ -70,7 +72,7 @@ class ReadBack:
         self._retrying = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
-            wait=tenacity.wait_fixed(AGAIN_S),
+            wait=tenacity.wait_fixed(RETRY_AFTER_S),
             reraise=True,
         )
 
@@ -78,7 +80,7 @@ class ReadBack:
         """Raise Unreadable unless `read_back` finds a new write, and does not find an id that was never written."""
         written_id: str = await self._retrying.copy()(self._write)
         self._notes = self._client.account.notes()
-        unwritten_id = new_id()
+        unwritten_id = new_write_id()
         self._notes[unwritten_id] = self._notes.get(written_id, {})  # its request needs server-assigned values too
         await self._retrying.copy()(self._expect, written_id, is_stored=True)
         await self._retrying.copy()(self._expect, unwritten_id, is_stored=False)
@@ -86,7 +88,7 @@ class ReadBack:
     async def held(self, ids: list[str]) -> list[str]:
         """Return those of the ids that the application has; Unreadable if that is unclear for any.
 
-        It asks again for the missing ones, until none has turned up for `LATE_S`.
+        It asks again for the missing ones, until none has turned up for `LATE_WRITE_GRACE_S`.
         """
         await self.prove()
         missing = ids
@@ -98,10 +100,10 @@ class ReadBack:
             await self.prove()
             if len(missing) < len(missing_before):
                 last_turned_up = time.monotonic()
-            if not missing or pass_began - last_turned_up >= LATE_S:
+            if not missing or pass_began - last_turned_up >= LATE_WRITE_GRACE_S:
                 lost = set(missing)
                 return [write_id for write_id in ids if write_id not in lost]
-            await asyncio.sleep(LATE_S / 2)  # between two passes
+            await asyncio.sleep(LATE_WRITE_GRACE_S / 2)  # between two passes
 
     async def unproven(self, writes: list[Operation], held: set[str]) -> dict[str, list[str]]:
         """Return the ids of the missing writes that need not be lost (doubts 2 and 3), by the message that says why."""
@@ -113,7 +115,7 @@ class ReadBack:
         answered_oddly = [
             write.id for write in missing if not words_of_success <= words[write.id] and write.id not in too_old
         ]
-        by_reason = {TOO_OLD: too_old, OTHER_ANSWER: answered_oddly}
+        by_reason = {MAY_HAVE_EXPIRED: too_old, MAY_BE_ERROR_PAGES: answered_oddly}
         return {reason: ids for reason, ids in by_reason.items() if ids}
 
     async def _too_old(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
@@ -132,7 +134,7 @@ class ReadBack:
         details = []
         for placeholder, value in values.items():
             without_query = value.partition("?")[0]
-            details.append(f"{placeholder} was {quotes.safe(without_query, self._client.account.secrets)}")
+            details.append(f"{placeholder} was {quotes.without_secrets(without_query, self._client.account.secrets)}")
         details.append(f"`{READ_BACK_KEY}` got {self._answers[write_id]}")
         return f"{write_id}: {', '.join(details)}"
 
@@ -148,7 +150,7 @@ class ReadBack:
 
         try:
             async with asyncio.TaskGroup() as group:
-                for _ in range(AT_ONCE):
+                for _ in range(CONCURRENT_READS):
                     group.create_task(ask())
         except ExceptionGroup as errors:
             raise errors.exceptions[0] from None
@@ -161,7 +163,7 @@ class ReadBack:
             await asyncio.wait_for(self._client.operate(attempt), self._deadline_s)
         except Refused:
             raise Unreadable(f"a new write was refused: {self._client.last_refusal}") from None
-        except NO_ANSWER as error:
+        except NETWORK_ERRORS as error:
             raise Unreadable(f"a new write got no answer ({type(error).__name__})") from None
         return attempt.id
 
@@ -170,7 +172,7 @@ class ReadBack:
         if await self._has(write_id) == is_stored:
             return
         if is_stored:
-            hint = 'its answer must show the field with "{id}"' if self._client.assigned else BY_SERVER
+            hint = 'its answer must show the field with "{id}"' if self._client.assigned else HINT_SERVER_ASSIGNS_ID
             raise Unreadable(
                 f"it does not find a write that was just acknowledged; check its url and `contains`; {hint}"
             )
@@ -186,7 +188,7 @@ class ReadBack:
             reply = await asyncio.wait_for(self._client.ask(READ_BACK_KEY, attempt, values), self._deadline_s)
         except Refused:
             raise Unreadable(self._client.last_refusal) from None
-        except NO_ANSWER as error:  # its text may have the URL, and with it a secret
+        except NETWORK_ERRORS as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
         if reply.status in self._not_found_statuses:
             self._answers[write_id] = self._client.wrong_status(self._request, reply)
@@ -196,7 +198,7 @@ class ReadBack:
         # A new leader gives a lost write's number to another write. So a record found by its number must show our id.
         is_ours = not values or write_id.encode() in reply.text.lower()
         is_stored = is_ours and replace(self._request, values=values).has_text(reply, write_id)
-        if not is_stored and len(reply.text) >= LONGEST_ANSWER:
+        if not is_stored and len(reply.text) >= MAX_ANSWER_BYTES:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
         if not is_stored:
             lacking = "the text of `contains`" if is_ours else "that id"
@@ -204,11 +206,11 @@ class ReadBack:
         return is_stored
 
 
-async def problem(client: HttpPath, path: PathSpec) -> str:
+async def why_unusable(client: HttpPath, path: PathSpec) -> str:
     """Return why a path's `read_back` cannot show which writes are lost; empty if it can, or if there is none."""
     try:
         if client.read_back:
-            await ReadBack(client, path, LATE_S).prove()
+            await ReadBack(client, path, LATE_WRITE_GRACE_S).prove()
     except Unreadable as error:
         return f"{READ_BACK_KEY}: {error}"
     return ""

@@ -35,11 +35,11 @@ from chaosblink.platforms.file.path_keys import (
     LOGIN_PLACEHOLDER,
 )
 
-LONGEST_ANSWER = 2**20
+MAX_ANSWER_BYTES = 2**20
 """Bytes of an answer in which the expected text is searched."""
 ID_PREFIX = "cb11cb11"
 """The start of every id, by which users find our writes in their application."""
-CONNECT, ANSWER = "connect", "answer"
+STEP_CONNECT, STEP_ANSWER = "connect", "answer"
 """The steps of a request. If it fails during CONNECT, the application cannot have seen it."""
 _WORD_WITHOUT_DIGITS = re.compile(r"\b[^\W\d]+\b")
 _QUERY_OR_USER = re.compile(r"[?#;].*|(?<=//)[^/]*@")
@@ -48,17 +48,17 @@ _JSON_STRING_VALUE = re.compile(r':\s*"([^"]+)"')
 _PLACEHOLDER = re.compile(
     "|".join([re.escape(ID_PLACEHOLDER), ASSIGNED_ID_PLACEHOLDER.pattern, LOGIN_PLACEHOLDER.pattern])
 )
-MAIN = ""
+MAIN_REQUEST = ""
 """The key of a path's main request. Its other requests are `READ_BACK_KEY` and `LOGIN`."""
 
 
-def new_id() -> str:
+def new_write_id() -> str:
     """Return an id that no other write has. It is a UUID, which fits a column for text as well as one for UUIDs."""
     return ID_PREFIX + str(uuid.uuid4())[len(ID_PREFIX) :]
 
 
 class Reply(NamedTuple):
-    """An answer, with at most `LONGEST_ANSWER` of its text."""
+    """An answer, with at most `MAX_ANSWER_BYTES` of its text."""
 
     status: int
     text: bytes
@@ -102,10 +102,10 @@ class Request:
         """Send it over a new connection, with the attempt's id in place of `{id}`."""
 
         async def connected(*_: object) -> None:
-            attempt.step = ANSWER
+            attempt.step = STEP_ANSWER
 
         attempt.sent = True
-        attempt.step = CONNECT
+        attempt.step = STEP_CONNECT
         trace = aiohttp.TraceConfig()
         trace.on_connection_create_end.append(connected)
         method = self.settings.get("method", "POST" if "body" in self.settings else "GET")
@@ -122,7 +122,7 @@ class Request:
             client.request(method, url, data=body, headers=headers, ssl=self.trust, allow_redirects=False) as answer,
         ):
             text = b""
-            while len(text) < LONGEST_ANSWER and (part := await answer.content.readany()):
+            while len(text) < MAX_ANSWER_BYTES and (part := await answer.content.readany()):
                 text += part
         cookies = tuple((name, each.coded_value) for name, each in answer.cookies.items() if each.value)
         return Reply(answer.status, text, answer.content_type, answer.headers.get("location", ""), cookies)
@@ -152,12 +152,12 @@ class Request:
         hidden = [*header_words, *secrets]
         if redirect := _QUERY_OR_USER.sub("", reply.location):
             advice = "redirects are not followed, so change url or set status"
-            return Mismatch(reason, f"{why}, to {quotes.safe(redirect, hidden)}; {advice}")
+            return Mismatch(reason, f"{why}, to {quotes.without_secrets(redirect, hidden)}; {advice}")
         body = self.settings.get("body", "")
         query = urlsplit(self.settings["url"]).query
         form_values = [value for _, value in parse_qsl(f"{query}&{body}")]
         json_values = _JSON_STRING_VALUE.findall(body)
-        servers_words = quotes.safe(quotes.reason(reply.text), form_values + hidden + json_values)
+        servers_words = quotes.without_secrets(quotes.error_reason(reply.text), form_values + hidden + json_values)
         return Mismatch(reason, f'{why} "{servers_words}"' if servers_words else why, servers_words)
 
 
@@ -191,10 +191,10 @@ def merged_headers(*headers: Mapping[str, str]) -> dict[str, str]:
     return dict(by_lower_name.values())
 
 
-def requests_of(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
+def configured_requests(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
     """Return a path's requests by their key, each with its own headers only."""
     headers = json.loads(service.value(HEADERS, "{}"))
-    settings = {MAIN: {key: service.value(key) for key in service.settings}}
+    settings = {MAIN_REQUEST: {key: service.value(key) for key in service.settings}}
     for key in (READ_BACK_KEY, LOGIN):
         if service.has(key):
             settings[key] = json.loads(service.value(key))

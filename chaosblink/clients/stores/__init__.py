@@ -14,56 +14,65 @@ from contextlib import ExitStack, contextmanager
 
 from chaosblink import components
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Obstacle, Settings, Store, Write, stock_id
+from chaosblink.clients.stores.store import (
+    Acknowledged,
+    Concern,
+    Obstacle,
+    RunRequirements,
+    Settings,
+    Store,
+    Write,
+    stock_id,
+)
 from chaosblink.system import plugins
 
 __all__ = [
     "Acknowledged",
     "Concern",
-    "Demand",
     "Obstacle",
+    "RunRequirements",
     "Settings",
     "Store",
     "Write",
-    "kind",
-    "of",
+    "names_on_platform",
     "stock_id",
-    "written_to",
+    "store_class_of",
+    "store_named",
 ]
 
 
-def names() -> list[str]:
+def installed_names() -> list[str]:
     """Return the names of all stores that are installed."""
     return list(plugins.installed("stores"))
 
 
 def is_store(name: str) -> bool:
     """Return whether a name in the history is that of a store or a shard, and not something like `login`."""
-    return _component_of(name) in names()
+    return _component_of(name) in installed_names()
 
 
-def kind(component: str) -> type[Store] | None:
+def store_class_of(component: str) -> type[Store] | None:
     """Return a component's subclass of `Store`; None if it has none, PlatformError if the class is incomplete."""
-    return components.store_class(component) if component in names() else None
+    return components.store_class(component) if component in installed_names() else None
 
 
-def of(spec: Spec, store: str) -> Store:
+def store_named(spec: Spec, store: str) -> Store:
     """Return a store by its name in the history; ValueError if there is none."""
-    store_class = kind(_component_of(store))
+    store_class = store_class_of(_component_of(store))
     if not store_class:
         raise ValueError(f"unknown store {store!r}")
     return store_class(spec, store)
 
 
-def written_to(spec: Spec) -> list[str]:
+def names_on_platform(spec: Spec) -> list[str]:
     """Return the names of all stores that the platform has, with one for each shard."""
     reachable_components = spec.services or spec.routes  # a spec without services has its addresses in `routes`
     store_names: list[str] = []
     for component in reachable_components:
-        servers = spec.of(component)
+        servers = spec.instances_of(component)
         if not servers:
             continue
-        store_class = kind(component)
+        store_class = store_class_of(component)
         if not store_class:
             continue
         if store_class.server.has_sets:
@@ -83,7 +92,7 @@ def protect_servers(spec: Spec, store_names: Iterable[str]) -> Iterator[None]:
     with ExitStack() as protections:
         for name in dict.fromkeys(store_names):
             if is_store(name):
-                protections.enter_context(of(spec, name).guarding())
+                protections.enter_context(store_named(spec, name).guarding())
         yield
 
 

@@ -11,10 +11,10 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from chaosblink.clients.connections import Attempt, Path, Pool, Refused
-from chaosblink.clients.prober import RETRY_AFTER_S
+from chaosblink.clients.prober import RECONNECT_AFTER_S
 from chaosblink.history import Outcome
 
-NEVER_S = 3600.0
+NO_DEADLINE_S = 3600.0
 """The deadline that the ordinary writer gets, in seconds: longer than any round."""
 LEADER_WITHIN_S = 2.0
 """Seconds for a server to say whether it leads, and for a writer to get ready there."""
@@ -31,7 +31,7 @@ class PatientWriter:
         await self._writer.open()
 
     async def operate(self, attempt: Attempt) -> None:
-        attempt.deadline_s = NEVER_S
+        attempt.deadline_s = NO_DEADLINE_S
         await self._writer.operate(attempt)
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
@@ -49,7 +49,7 @@ class DirectWriters(Path):
         self._writer_at_leader = writer_at_leader
         self._judge = judge
         self.op = judge.op
-        self._pool = Pool(self._connect, limit=connections, apart_s=RETRY_AFTER_S, full=True)
+        self._pool = Pool(self._connect, limit=connections, apart_s=RECONNECT_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""

@@ -24,17 +24,17 @@ from typing import Any, ClassVar, NamedTuple
 
 from chaosblink.clients.connections import Attempt, Path, Refused
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.patient import LEADER_WITHIN_S, NEVER_S, DirectWriters, PatientWriter
+from chaosblink.clients.stores.patient import LEADER_WITHIN_S, NO_DEADLINE_S, DirectWriters, PatientWriter
 from chaosblink.components import asking
 from chaosblink.components.server import Server
 from chaosblink.history import PATIENT_DIRECT, PATIENT_VIA_EDGE, STOCK_ID_PREFIX, client_kind_of
 from chaosblink.instances import Instance, PlatformError, Service
 
-METHODS = ("writer", "ids", "clean")
+REQUIRED_METHODS = ("writer", "ids", "clean")
 """The methods that every store must implement."""
-PATHS = ("persistent", "fresh")
+REQUIRED_PATHS = ("persistent", "fresh")
 """The paths that every store must have, because they measure outages and lost writes."""
-CHECK = "check"
+CHECK_ID = "check"
 """The id that `Store.check` writes."""
 WRITE_WITHIN_S = 15.0
 """Seconds for that write."""
@@ -58,7 +58,7 @@ def stock_id() -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Demand:
+class RunRequirements:
     """How long the run may last, and the longest outage that the user accepts; in seconds."""
 
     run_s: float
@@ -131,10 +131,10 @@ class Store(Reader):
     @classmethod
     def lacks(cls) -> str:
         """Return what the class still needs to be a store; empty if it is complete."""
-        inherited = [name for name in METHODS if getattr(cls, name) is getattr(Store, name)]
+        inherited = [name for name in REQUIRED_METHODS if getattr(cls, name) is getattr(Store, name)]
         if inherited:
             return "add " + " and ".join(f"the method `{name}`" for name in inherited)
-        missing_paths = [f"the path `{name}`" for name in PATHS if name not in cls.server.intervals]
+        missing_paths = [f"the path `{name}`" for name in REQUIRED_PATHS if name not in cls.server.intervals]
         if missing_paths:
             return f"add {' and '.join(missing_paths)} to its server's `intervals`"
         has_leader = bool(cls.server.leading)
@@ -145,7 +145,7 @@ class Store(Reader):
     @property
     def servers(self) -> list[Instance]:
         """Its servers, at their current addresses. Set N consists of those with the ordinal N - 1."""
-        of_component = self.spec.of(self.server.name)
+        of_component = self.spec.instances_of(self.server.name)
         return [one for one in of_component if self.name in (one.component, f"{one.component}-{one.ordinal + 1}")]
 
     def option(self, key: str) -> str:
@@ -192,7 +192,7 @@ class Store(Reader):
         """Remove everything under `run`."""
         raise NotImplementedError
 
-    def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:  # noqa: ARG002
+    def concerns(self, leader: Instance, demand: RunRequirements) -> Iterable[Concern]:  # noqa: ARG002
         """Return what may go wrong if the run writes to these servers. It is called before `check`, and writes nothing.
 
         By default, it only proves that the account may read and remove our data.
@@ -218,7 +218,7 @@ class Store(Reader):
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         try:
             asyncio.run(asyncio.wait_for(self._write_one(), WRITE_WITHIN_S))
-            if CHECK not in self.ids(leader):
+            if CHECK_ID not in self.ids(leader):
                 with suppress(Exception):  # the id went to some other server, so try to remove it through the service
                     self.clean(replace(leader, name="service", address=self.service.address, port=self.service.port))
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
@@ -232,7 +232,7 @@ class Store(Reader):
         now = time.monotonic_ns()
         await writer.open()
         try:
-            await writer.operate(Attempt(CHECK, due=now, start=now, deadline_s=WRITE_WITHIN_S))
+            await writer.operate(Attempt(CHECK_ID, due=now, start=now, deadline_s=WRITE_WITHIN_S))
         finally:
             await writer.close()
 
@@ -259,7 +259,7 @@ class Store(Reader):
 
 def _without_deadline(store: Store, path: PathSpec) -> Path:
     """Return a patient writer that is made of the store's `persistent` one."""
-    persistent = replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NEVER_S)
+    persistent = replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NO_DEADLINE_S)
     return PatientWriter(store.writer(persistent))
 
 
@@ -268,7 +268,7 @@ async def _writer_at_leader(store: Store, path: PathSpec) -> Path:
     credentials = store.spec.known
     writing_role = store.server.leading or "active"  # without a leader, every active server takes writes
     for server in store.servers:
-        answer = await asyncio.to_thread(asking.answer, store.server, server, credentials, LEADER_WITHIN_S)
+        answer = await asyncio.to_thread(asking.ask_for_role, store.server, server, credentials, LEADER_WITHIN_S)
         if answer.role == writing_role:
             return _without_deadline(_with_only(store, server), path)
     raise Refused("no-leader")

@@ -141,8 +141,8 @@ def is_spread(workload: Workload) -> bool:
 
 def _has_peers(kind: str) -> bool:
     """Return whether the servers of a kind have a leader, or elect one."""
-    electors = [components.KNOWN[one].elected_by for one in components.describable()]
-    return bool(components.KNOWN[kind].leading) or kind in electors
+    electors = [components.SERVER_CLASSES[one].elected_by for one in components.platform_file_kinds()]
+    return bool(components.SERVER_CLASSES[kind].leading) or kind in electors
 
 
 @chart_rule(
@@ -219,7 +219,7 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
     for kind in dict.fromkeys(container.kind for container in release.servers):
         if not _has_peers(kind):
             continue
-        elector = components.KNOWN[kind].elected_by
+        elector = components.SERVER_CLASSES[kind].elected_by
         for servers in release.sets(kind):
             sources = [container.workload for container in (*servers, *electors_of(release, servers, elector))]
             for target in servers:

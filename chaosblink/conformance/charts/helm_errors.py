@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 
 from chaosblink.system.helm import error_line
-from chaosblink.system.redaction import LEFT_OUT
+from chaosblink.system.redaction import REDACTION_MARK
 
 TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
 """The path of a template, and its optional line number."""
@@ -70,10 +70,10 @@ def _without_values(line: str, source: str, values: Iterable[str]) -> str:
     def word_or_gap(match: re.Match[str]) -> str:
         expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", match[0])  # as in `<.Values.db.host>:`
         is_place = _PLACE.match(line, match.start(), match.end()) or (expression and expression[1] in source)
-        return match[0] if is_place or known.issuperset(_words(match[0]) or [match[0]]) else LEFT_OUT
+        return match[0] if is_place or known.issuperset(_words(match[0]) or [match[0]]) else REDACTION_MARK
 
     censored = re.sub(r"\S+", word_or_gap, line[:2000])
-    gap = re.escape(LEFT_OUT)
+    gap = re.escape(REDACTION_MARK)
     with_gaps_joined = re.sub(rf"({gap} )+(?={gap})", "", censored)
     return with_gaps_joined[:500]
 

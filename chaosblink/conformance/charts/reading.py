@@ -154,7 +154,9 @@ def rules_off(file: Path) -> dict[str, str]:
     if not off or not has_reasons:
         raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
     known = [rule.name for rule in every_rule()]
-    known += [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
+    known += [
+        rule.name for kind in components.platform_file_kinds() for rule in rules_of(components.SERVER_CLASSES[kind])
+    ]
     for name in off:
         if name.partition("/")[0] not in known:  # a setting's name may follow the slash
             hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"

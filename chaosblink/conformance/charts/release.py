@@ -14,7 +14,7 @@ from functools import cache, cached_property
 from pathlib import PurePosixPath
 from typing import Any, NamedTuple
 
-from chaosblink.components.installers import INSTANCE, PROXY_OR_EXPORTER, image_name
+from chaosblink.components.installers import INSTANCE_LABEL, PROXY_OR_EXPORTER, image_name
 from chaosblink.conformance.charts.objects import (
     Object,
     as_text,
@@ -125,7 +125,7 @@ class Release:
         for container in self.of_kind(kind):
             workload = container.workload
             is_whole = workload.operated or any(other.kind not in ("", kind) for other in workload.containers)
-            installation = workload.namespace, workload.object.chart, workload.labels.get(INSTANCE)
+            installation = workload.namespace, workload.object.chart, workload.labels.get(INSTANCE_LABEL)
             clusters[workload if is_whole else installation].append(container)
         return list(clusters.values())
 

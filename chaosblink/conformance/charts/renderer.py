@@ -33,7 +33,7 @@ from chaosblink.conformance.charts.objects import (
 )
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.helm import KUBERNETES, Result, cached_program, call_briefly, find
+from chaosblink.system.helm import KUBERNETES_VERSION, Result, cached_program, find_helm, run_with_timeout
 from chaosblink.system.state import write_private
 from chaosblink.system.yaml_files import kubernetes_documents
 
@@ -69,7 +69,7 @@ class RenderError(Exception):
 
 def program() -> str:
     """Return the user's Helm 3 or 4, or else the pinned one, which is fetched once."""
-    if installed := find(lambda major: major in (3, 4)):
+    if installed := find_helm(lambda major: major in (3, 4)):
         return installed
     cached = cached_program()
     print(f"fetching Helm {PINNED} into {cached.parent}", file=sys.stderr)
@@ -88,7 +88,7 @@ def _install_from_conda_forge(folder: Path) -> Path | None:
     if not (micromamba := shutil.which("micromamba")):
         return None
     options = ["--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel=conda-forge"]
-    call_briefly([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
+    run_with_timeout([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
     return made if (made := folder / "conda" / "bin" / "helm").exists() else None
 
 
@@ -137,7 +137,7 @@ class Renderer:
         return str(copy)
 
     def _run(self, *words: str | Path, given: str = "", **variables: str) -> Result:
-        return call_briefly([self._helm, *words], given, **variables)
+        return run_with_timeout([self._helm, *words], given, **variables)
 
     def _run_or_raise(self, advice: str, *words: str | Path, **variables: str) -> None:
         """Run a command that gets no values; PlatformError with the advice if it fails."""
@@ -223,7 +223,7 @@ class Renderer:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
     def _template(self, *more: str, given: str = "") -> Result:
-        where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES}"
+        where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}"
         words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
         return self._run("template", *words, given=given)
 

@@ -195,7 +195,7 @@ def whole_name(name: str) -> str:
 
 def leader_kill_of(workload: Workload) -> str:
     """Return the experiment that kills the leader among these pods; empty if they have none."""
-    kinds = [components.KNOWN[container.kind] for container in workload.containers if container.kind]
+    kinds = [components.SERVER_CLASSES[container.kind] for container in workload.containers if container.kind]
     return next((f"{kind.name}-{kind.leading}-kill" for kind in kinds if kind.leading), "")
 
 

@@ -27,7 +27,7 @@ from chaosblink.conformance.charts.similar_keys import likeness, up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.conformance.charts.value_places import ValuePlaces
 from chaosblink.recording.chart_results import VALUES
-from chaosblink.system.redaction import NAMED
+from chaosblink.system.redaction import SECRET_VARIABLE_PATTERN
 
 _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
@@ -228,7 +228,7 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
         wanted = as_text(values.written[key])
         now = as_text(values.effective_value(meant))
         is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
-        is_named_like_a_secret = re.search(NAMED, key[-1], re.IGNORECASE)
+        is_named_like_a_secret = re.search(SECRET_VARIABLE_PATTERN, key[-1], re.IGNORECASE)
         if is_safe and wanted != now and not is_named_like_a_secret:
             subject = "which" if key == old else f"where {'.'.join(key[len(old) :])}"
             yield f", {subject} is {now} and not {wanted}"

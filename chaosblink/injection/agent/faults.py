@@ -67,4 +67,4 @@ class _InPods(LocalVerbs):
         return super()._residue_of(leftover, network)
 
     def _is_empty(self, instance: Instance) -> bool:
-        return not processes.living(self._target.processes(instance))
+        return not processes.start_ticks_of_living(self._target.processes(instance))

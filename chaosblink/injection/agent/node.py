@@ -113,7 +113,7 @@ class Node(Subjects[Pod]):
         """Return the addresses from which the kubelet probes the pods."""
         return own_addresses()
 
-    def reached_by(self, instance: Instance) -> list[str]:
+    def answering_peers(self, instance: Instance) -> list[str]:
         """Return the peers that answer the pod, and the API if it does."""
         return self._partition.reached(self._existing_network(instance), self.peers | self._api)
 

@@ -81,7 +81,7 @@ class Subjects(Generic[S]):
         """Return the registered subjects, in order of name."""
         return [self._instance(one) for _, one in sorted(self._known.items()) if component in (None, one.component)]
 
-    def hears_clients(self, _instance: Instance, _within: float) -> None:
+    def answers_clients(self, _instance: Instance, _within: float) -> None:
         """Return None: only the run can tell whether a server answers its clients."""
 
     def _instance(self, subject: S) -> Instance:

@@ -135,7 +135,7 @@ class Verbs:
         instance = self._node.register(self._verify(victim.place))
         own_pids = self._node.processes(instance)
         strangers = [
-            pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.started(pid) == tick
+            pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.start_tick(pid) == tick
         ]
         if strangers:
             raise FaultError(f"processes {strangers} are not those of {victim.instance}")

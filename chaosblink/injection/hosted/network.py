@@ -35,7 +35,7 @@ from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import own_network_id
 from chaosblink.platforms.hosts.shell import CommandFailed, Shell, shell_assignments
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.system.holder import HOLDER
+from chaosblink.system.holder import HOLDER_VARIABLE
 
 TRIAL_S = 10
 """Seconds after which a machine ends its partition by itself, unless the run has shown that ssh still works."""
@@ -208,7 +208,7 @@ class HostedNetwork:
     def _client_processes(self, client_side: ClientSide | None, run_is_here: bool) -> dict[str, str]:
         """Return the root pids of each client on the victim's machine that is spared, by group name."""
         # In a child process of the run, HOLDER begins with the run's pid.
-        run_pid = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
+        run_pid = int(os.environ.get(HOLDER_VARIABLE, str(os.getpid())).split()[0])
         roots = {"run": str(run_pid)} if run_is_here and not self._cuts_clients else {}
         for number, client in enumerate(client_side.beside if client_side else ()):
             if pids := [word for word in client.server.shell.run("roots || :").split() if word.isdecimal()]:

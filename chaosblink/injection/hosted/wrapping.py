@@ -170,7 +170,7 @@ class _Wrapper(HostedFault):
         """Raise FaultError if a restart would end a partition that is open on this server."""
         entries = [journal.load(entry_file) for entry_file in journal.open_faults(self._target)]
         cut_off = {victim.instance for entry in entries if entry.fault == "isolate" for victim in entry.victims}
-        if instance.name in cut_off and (why := self._target.cannot_restart_in_partition()):
+        if instance.name in cut_off and (why := self._target.why_restart_ends_partition()):
             raise FaultError(f"{instance.name} is cut off, and {why}")
 
     def _definitions(self, victim: Victim) -> str:

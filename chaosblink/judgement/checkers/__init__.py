@@ -24,7 +24,7 @@ def _installed() -> dict[str, Checker]:
     """Return the checkers of this package's modules and of all plug-ins, by name."""
     shipped = {each.name: import_module(f"{__name__}.{each.name}") for each in iter_modules(__path__)}
     checkers: dict[str, Checker] = {}
-    for module_name, module in (shipped | plugins.every("checkers")).items():
+    for module_name, module in (shipped | plugins.load_all("checkers")).items():
         checkers |= {name: member for name, member in vars(module).items() if isinstance(member, Checker)}
         check = checkers.pop("check", getattr(module, "check", None))  # it goes by its module's name instead
         if isinstance(check, Checker):

@@ -42,7 +42,7 @@ def compare(verdict: Verdict, ceiling: float | str | None) -> Compared:
     worst = harm.ms if harm else worst_figure(verdict)
     compares_times = harm or is_time(verdict)
     try:
-        limit = scalars.duration(ceiling, "ms") if compares_times else scalars.number(str(ceiling))
+        limit = scalars.parse_duration(ceiling, "ms") if compares_times else scalars.parse_number(str(ceiling))
     except ValueError:
         limit = None
     excess: Excess | None

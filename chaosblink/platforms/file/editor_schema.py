@@ -18,7 +18,7 @@ from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT
 from chaosblink.platforms.file import method_settings, platform_file
 from chaosblink.platforms.file.place_keys import FAILOVER_WITHIN, PLACES
-from chaosblink.platforms.file.server_keys import SERVERS
+from chaosblink.platforms.file.server_keys import SERVERS_KEY
 from chaosblink.system import plugins, scalars
 from chaosblink.system.schemas import Schema
 
@@ -40,7 +40,7 @@ def build() -> Schema:
 
     The checking schema depends on where a file's servers run, so an entry may fit that of any place.
     """
-    kinds = components.describable()
+    kinds = components.platform_file_kinds()
     stores = plugins.installed("stores")
     keys_by_place = {place: _checked_keys(kinds, place) for place in PLACES}
     for_endpoints = keys_by_place.pop(MANAGED_ENDPOINT)
@@ -51,8 +51,8 @@ def build() -> Schema:
         if kind in stores:  # only a store may be a managed service
             choices.append(for_endpoints[kind])
         entries[kind] = {"anyOf": choices}
-    further_server = {"anyOf": [keys[SERVERS]["properties"]["any"] for keys in keys_by_place.values()]}
-    entries[SERVERS] = {"type": "object", "additionalProperties": further_server}
+    further_server = {"anyOf": [keys[SERVERS_KEY]["properties"]["any"] for keys in keys_by_place.values()]}
+    entries[SERVERS_KEY] = {"type": "object", "additionalProperties": further_server}
 
     # The keys that are no entries are the same in every place, so any place can provide them.
     whole_file = {"type": "object", "additionalProperties": False, "properties": for_endpoints | entries}
@@ -69,7 +69,7 @@ def _checked_keys(kinds: Iterable[str], place: str) -> dict[str, Schema]:
     The sample has every kind of server in one place, and under `servers` one further entry with the name `any`.
     """
     sample: dict[str, Any] = {kind: {place: []} for kind in kinds}
-    sample[SERVERS] = {"any": {place: []}}
+    sample[SERVERS_KEY] = {"any": {place: []}}
     return dict(platform_file.schema(sample)["properties"])
 
 

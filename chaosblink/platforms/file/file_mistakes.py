@@ -38,14 +38,14 @@ from chaosblink.system.text_files import FileError
 
 def unknown_components(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each entry of servers that no installed package knows, unless its name is only misspelt."""
-    known = [*components.describable(), *NON_SERVER_KEYS]
+    known = [*components.platform_file_kinds(), *NON_SERVER_KEYS]
     for name in content:
         if name in known or schemas.did_you_mean(name, known):
             continue
         describes_servers = {*PLACES, "selector"} & content[name].keys()
         if describes_servers:
             step = "install the package of that store beside chaosblink, as with `uv tool install --with`"
-            yield f"there is no {name}, only {', '.join(components.describable())}; {step} (docs/extending.md)"
+            yield f"there is no {name}, only {', '.join(components.platform_file_kinds())}; {step} (docs/extending.md)"
 
 
 def misplaced_collections(content: dict[str, Any]) -> Iterator[str]:

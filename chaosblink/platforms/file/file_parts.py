@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.entry import Entry, Values
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.entry import Entry, EntryValues
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.instances import (
     HOST_LIST_SETTING,
     LIBRARIES_SETTING,
@@ -54,14 +54,14 @@ class Part:
     @property
     def product(self) -> type[Entry]:
         """The keys and the account that this kind of server takes, as its product declares them."""
-        return components.entry_of(self.component)
+        return components.entry_class(self.component)
 
     @property
     def is_client(self) -> bool | None:
         """Whether its servers are proxies or applications, as a pooler's are; None if the file leaves that open."""
         if server_keys.CLIENT in self.written:
             return bool(self.written[server_keys.CLIENT] == "yes")
-        if is_other(self.component):  # an entry under `servers`, whose product we do not know
+        if is_other_server(self.component):  # an entry under `servers`, whose product we do not know
             return None
         return bool(self.product.account_of)  # a server that uses another's account is a proxy in front of it
 
@@ -71,7 +71,7 @@ class Part:
         named = [key for key, setting in self.product.settings.items() if setting.is_endpoint]
         return {key: self.written[key] for key in named if key in self.written}
 
-    def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
+    def for_clients(self, values: EntryValues, entrance: tuple[str, int], host: str, private: Path) -> Service:
         """Return how clients connect, and write the secrets among the account's `values` to the `private` folder.
 
         `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
@@ -150,7 +150,7 @@ class Parts(dict[str, Part]):
         for kind in (name for name in content if name not in NON_SERVER_KEYS):
             entry = content[kind]
             fields = _fields_of_part(entry)
-            defaults = {"port": components.KNOWN[kind].port, "service": entry.get(MANAGED_ENDPOINT, "")}
+            defaults = {"port": components.SERVER_CLASSES[kind].port, "service": entry.get(MANAGED_ENDPOINT, "")}
             if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
                 del fields["port"]
             self[kind] = Part(kind, **(defaults | fields), written=entry)
@@ -158,8 +158,8 @@ class Parts(dict[str, Part]):
             content
         ).items():  # further servers, whose product we do not know
             self[kind] = Part(kind, **_fields_of_part(entry), written=entry)
-        redaction.learn_values(content)
-        redaction.keep_names(name for part in self.values() for name in part.names)
+        redaction.learn_secrets_in_values(content)
+        redaction.protect_names(name for part in self.values() for name in part.names)
 
     @property
     def in_cluster(self) -> bool:
@@ -188,13 +188,17 @@ def ports_by_server(entry: dict[str, Any]) -> dict[str, int]:
 
 def with_shared_accounts(services: Services) -> Services:
     """Give each kind of server without its own account, such as a pooler, that of the server behind it."""
-    owners = {kind: components.entry_of(kind).account_of for kind in services}
+    owners = {kind: components.entry_class(kind).account_of for kind in services}
     return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
 
 
 def client_environment(services: Services) -> dict[str, str]:
     """Return the variables that every process of a run needs for the clients of these services."""
-    needed = [components.KNOWN[kind].entry.environment(services[kind]) for kind in services if kind in components.KNOWN]
+    needed = [
+        components.SERVER_CLASSES[kind].entry.environment(services[kind])
+        for kind in services
+        if kind in components.SERVER_CLASSES
+    ]
     return {name: value for variables in needed for name, value in variables.items()}
 
 

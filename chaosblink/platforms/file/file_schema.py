@@ -70,7 +70,7 @@ PATH_KEYS: dict[str, Schema] = PATH_SCHEMA["properties"]
 def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema:
     """Return the schema of one kind's entry, which the user has `written`, for the place that it names."""
     place = place_of(written)
-    product = components.entry_of(name)  # what the product declares about its entries
+    product = components.entry_class(name)  # what the product declares about its entries
     properties = _properties(product, place)
     required = [key for key in (*PLACES[place].required, *product.required()) if key in properties]
     if files_in_pod(written):  # the account may come from those files alone
@@ -176,6 +176,6 @@ def schema(content: dict[str, Any], only_read: bool = False) -> Schema:
     """
     entries = {
         name: _entry_schema(name, content[name], only_read) if name in content else {}
-        for name in components.describable()
+        for name in components.platform_file_kinds()
     }
     return {"additionalProperties": False, "properties": entries | NON_SERVER_SCHEMAS | server_keys.schemas(content)}

@@ -15,7 +15,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY
 from chaosblink.platforms.file.place_keys import mapping_schema
 from chaosblink.system import scalars
@@ -63,7 +63,7 @@ class Settings:
 
 
 def _seconds(value: Any) -> int:
-    seconds = scalars.whole_duration(value)
+    seconds = scalars.parse_whole_duration(value)
     if not 0 < seconds <= MAX_SETTING_S:
         raise ValueError(f"1 to {MAX_SETTING_S} seconds")
     return seconds
@@ -72,8 +72,8 @@ def _seconds(value: Any) -> int:
 def _components(names: Any) -> tuple[str, ...]:
     if not isinstance(names, list):
         raise ValueError("a list of components")
-    if unknown := [str(name) for name in names if name not in components.KNOWN]:
-        raise ValueError(f"a list of components{did_you_mean(unknown[0], list(components.KNOWN))}")
+    if unknown := [str(name) for name in names if name not in components.SERVER_CLASSES]:
+        raise ValueError(f"a list of components{did_you_mean(unknown[0], list(components.SERVER_CLASSES))}")
     return tuple(names)
 
 
@@ -81,7 +81,7 @@ DURATION_KEYS = (*BOUNDS, "hold_for", "ttl", "total_outage")
 SWITCH_KEYS = ("restarts_at_once", "redis_wait")
 CONVERTERS: dict[str, Callable[[Any], Any]] = {
     **dict.fromkeys(DURATION_KEYS, _seconds),
-    **dict.fromkeys(SWITCH_KEYS, scalars.switch),
+    **dict.fromkeys(SWITCH_KEYS, scalars.parse_boolean),
     "victim": str,
     "redundant_with": _components,
     "cluster_probes": tuple,
@@ -129,7 +129,7 @@ class FileSettings:
         self._by_component = {
             name: convert_settings({key: entry[key] for key in BOUNDS if key in entry}, f"{name}.")
             for name, entry in content.items()
-            if name in components.KNOWN and name != SERVERS
+            if name in components.SERVER_CLASSES and name != SERVERS_KEY
         }
         self.managed = {name for name in self._by_component if MANAGED_ENDPOINT in content[name]}
         """The components of which only an endpoint is known."""

@@ -103,14 +103,14 @@ def with_json_bodies(content: Any) -> Any:
 def _as_json(node: Any) -> Any:
     """Convert a body from YAML to JSON's values.
 
-    `scalars.Written` is the text of a scalar that YAML takes for a number, a switch or null (its `meaning`). It becomes
-    a number or switch only if it is valid JSON too, so `no`, `01234` and `12:30` stay texts.
+    `scalars.UnquotedScalar` is the text of a scalar that YAML takes for a number, a switch or null (its `meaning`). It
+    becomes a number or switch only if it is valid JSON too, so `no`, `01234` and `12:30` stay texts.
     """
     if isinstance(node, dict):
         return {str(key): _as_json(inner) for key, inner in node.items()}
     if isinstance(node, list):
         return [_as_json(inner) for inner in node]
-    if not isinstance(node, scalars.Written):
+    if not isinstance(node, scalars.UnquotedScalar):
         return node
     try:
         return None if node.meaning is None else json.loads(node)

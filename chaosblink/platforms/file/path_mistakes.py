@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.history import READ_BACK_KEY
 from chaosblink.platforms.file.path_keys import (
     ACCOUNT,
@@ -97,8 +97,8 @@ def _login_mistakes(path: Request, namespaces: list[str]) -> Iterator[str]:
 def _account_mistakes(path: Request, namespaces: list[str]) -> Iterator[str]:
     account = path.get(ACCOUNT, {})
     allowed_besides_ca = (set[str](), set(CLIENT_CERTIFICATE_KEYS))  # nothing, or the whole pair
-    if not isinstance(account, dict) or account.keys() - {CA} not in allowed_besides_ca:
-        yield f"{ACCOUNT}: it takes {CA}, and tls.crt together with tls.key, as in {{{CA}: file:ca.pem}}"
+    if not isinstance(account, dict) or account.keys() - {CA_CERT_KEY} not in allowed_besides_ca:
+        yield f"{ACCOUNT}: it takes {CA_CERT_KEY}, and tls.crt together with tls.key, as in {{{CA_CERT_KEY}: file:ca.pem}}"
     else:
         wrong = (_why_bad_source(name, str(source), namespaces) for name, source in account.items())
         yield from (f"{ACCOUNT}: {why}" for why in wrong if why)

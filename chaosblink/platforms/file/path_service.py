@@ -14,8 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import quote_plus
 
-from chaosblink.components.entry import CA, with_system_ca
-from chaosblink.components.tls import lenient
+from chaosblink.components.entry import CA_CERT_KEY, with_system_ca
+from chaosblink.components.tls import without_strict_x509
 from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms.file.path_keys import (
@@ -31,7 +31,7 @@ from chaosblink.platforms.file.path_keys import (
     Request,
     requests_of,
 )
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.system.state import write_private
 
 ReadSecret = Callable[[str, str], str]
@@ -59,14 +59,16 @@ def service_of_path(name: str, path: Request, read: ReadSecret, private: Path, d
         contents[f"{LOGIN}.body"] = _fill_login_body(path[LOGIN]["body"], read_line)
     contents[SECRETS_FILE] = "".join(f"{each}\n" for each in secrets)
     for key, source in sorted(path.get(ACCOUNT, {}).items()):
-        file = CA if key == CA else CERTIFICATE_FILE  # the certificate and its key share one file
+        file = CA_CERT_KEY if key == CA_CERT_KEY else CERTIFICATE_FILE  # the certificate and its key share one file
         contents[file] = contents.get(file, "") + read(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
-    contents = with_system_ca(contents, "SSL_CERT_FILE" in CALLERS)  # the clients do not inherit that variable
+    contents = with_system_ca(
+        contents, "SSL_CERT_FILE" in CALLERS_ENVIRONMENT
+    )  # the clients do not inherit that variable
     files = {key: str(private / f"path-{name}-{key}") for key in contents}
     for key, file in files.items():
         write_private(Path(file), contents[key].encode())
     try:
-        tls_context(files.get(CA, ""), files.get(CERTIFICATE_FILE, ""))  # only to check the files
+        tls_context(files.get(CA_CERT_KEY, ""), files.get(CERTIFICATE_FILE, ""))  # only to check the files
     except OSError:
         raise PlatformError(f"paths.{name}.{ACCOUNT}: it takes PEM, and a matching key without a password") from None
     notes_file = files.pop(NOTES_FILE)  # `files` are secrets, and this one is not
@@ -77,7 +79,7 @@ def service_of_path(name: str, path: Request, read: ReadSecret, private: Path, d
 
 def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
     """Return a context that trusts this CA besides the machine's, since a login may be at a public provider."""
-    context = lenient(ssl.create_default_context())
+    context = without_strict_x509(ssl.create_default_context())
     if ca_file:
         context.load_verify_locations(ca_file)
     if certificate_file:

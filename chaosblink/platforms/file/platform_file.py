@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.entry import TLS
+from chaosblink.components.entry import TLS_KEY
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, NO_LIBRARY, SERVICE_GUARANTEES
 from chaosblink.platforms.file import path_keys, server_keys, urls
 from chaosblink.platforms.file.file_mistakes import (
@@ -80,8 +80,8 @@ def read(path: Path, only_read: bool = False) -> Parts:
         raise FileError(f"{path}: a platform file is a plain file of at most {MAX_FILE_BYTES // 1024} KiB")
     # Scalars keep the text that the user wrote, so that YAML does not turn a name such as `no` or `010` into a value.
     content = yaml_files.read_yaml(path, written=True)
-    content = scalars.as_written(path_keys.with_json_bodies(content))
-    redaction.learn_values(content)  # so that no message shows a secret that the file holds
+    content = scalars.with_written_text(path_keys.with_json_bodies(content))
+    redaction.learn_secrets_in_values(content)  # so that no message shows a secret that the file holds
     may_be_no_mapping = (
         LOCUSTFILE,
         RULES_OFF,
@@ -98,7 +98,9 @@ def read(path: Path, only_read: bool = False) -> Parts:
         return check_content(expanded, url_sources, path, only_read)
     except FileError as error:
         mistake = str(error).removeprefix(f"{path}: ")
-        raise FileError(f"{path}: {redaction.without_unusual(mistake, content)}") from None  # it may quote a secret
+        raise FileError(
+            f"{path}: {redaction.without_suspicious_quotes(mistake, content)}"
+        ) from None  # it may quote a secret
 
 
 def check_content(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
@@ -110,7 +112,7 @@ def check_content(content: dict[str, Any], sources: dict[str, str], path: Path |
     if (
         wrong := next(unknown_components(content), "")
         or next(misplaced_collections(content), "")
-        or next(schemas.problems(content, schema(content, only_read)), "")
+        or next(schemas.schema_problems(content, schema(content, only_read)), "")
     ):
         raise FileError(f"{path}: {wrong}")
     parts = Parts(content | {kind: content[kind] | {urls.FROM_URL: source} for kind, source in sources.items()})
@@ -122,20 +124,20 @@ def check_content(content: dict[str, Any], sources: dict[str, str], path: Path |
 def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
     expanded, sources = dict(content), {}
-    for kind in (name for name in content if name not in NON_SERVER_KEYS and name in components.describable()):
+    for kind in (name for name in content if name not in NON_SERVER_KEYS and name in components.platform_file_kinds()):
         entry = content[kind]
         for key in (each for each in ("service", MANAGED_ENDPOINT) if each in entry):
             try:
                 if _has_url(entry, key) and has_only_secret_sources(
                     entry.get(ACCOUNT, {})
                 ):  # a bad account is reported later
-                    expanded[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
+                    expanded[kind] = urls.expand_url(components.entry_class(kind), entry, key, path.resolve().parent)
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
         # Without a URL, the product may take the same settings from the user's environment, as libpq does.
         if kind not in sources and has_only_secret_sources(entry.get(ACCOUNT)):
-            declared = components.entry_of(kind)
+            declared = components.entry_class(kind)
             try:
                 expanded[kind] = urls.with_url_values(declared, entry, declared.from_caller(entry))
             except ValueError as error:
@@ -170,13 +172,13 @@ def _normalise_value(key: str, value: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
         if key in (*BOUNDS, MAY_LOSE, FAILOVER_WITHIN):
-            return f"{scalars.whole_duration(value)}s"
+            return f"{scalars.parse_whole_duration(value)}s"
         if key == "limit":
-            return f"{round(1000 * scalars.duration(value))}ms"
-        if key in (*SERVICE_GUARANTEES, TLS, path_keys.FINDS_OLD_WRITES, server_keys.CLIENT):
-            return "yes" if scalars.switch(value) else "no"
+            return f"{round(1000 * scalars.parse_duration(value))}ms"
+        if key in (*SERVICE_GUARANTEES, TLS_KEY, path_keys.FINDS_OLD_WRITES, server_keys.CLIENT):
+            return "yes" if scalars.parse_boolean(value) else "no"
         if key in ("sudo", LOG):
-            return scalars.switch(value)
+            return scalars.parse_boolean(value)
         if key in ("service", MANAGED_ENDPOINT) and isinstance(value, list | str):
             hosts = value.split(",") if isinstance(value, str) else value
             return ",".join(str(host).strip() for host in hosts)
@@ -186,5 +188,5 @@ def _normalise_value(key: str, value: Any) -> Any:
         if key == "port" and isinstance(value, dict):
             return {str(server): _normalise_value(key, each) for server, each in value.items()}
         if key in (UNLISTED, "port", "status", "missing"):
-            return scalars.whole(value)
+            return scalars.parse_whole_number(value)
     return value

@@ -50,7 +50,7 @@ def reload_secret(copy: str, refused: str, cleaned: Callable[[str], str] = str) 
     if not latest or latest == refused:
         return ""
     if not copy.endswith(_USER):
-        redaction.remember(latest)  # keeps it out of all output
+        redaction.remember_secret(latest)  # keeps it out of all output
     with suppress(OSError):  # the run has ended, and removed its secrets
         _replace_copy(copy, latest)
     return latest
@@ -155,9 +155,9 @@ def _read_original(copy: str) -> str:
         if not url_of:
             return urls.read_source(source, directory)
         if copy.endswith(_USER):
-            return urls.read_url(components.KNOWN[url_of].entry, source, directory).username
+            return urls.read_url(components.SERVER_CLASSES[url_of].entry, source, directory).username
         entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
-        return urls.password_values(components.KNOWN[url_of].entry, entry)["password"]
+        return urls.password_values(components.SERVER_CLASSES[url_of].entry, entry)["password"]
     except (OSError, ValueError, PlatformError):  # it has no file, or that is being written
         return ""
 

@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.other_servers import PREFIX, SERVERS
+from chaosblink.components.other_servers import OTHER_SERVER_PREFIX, SERVERS_KEY
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.platforms.file.place_keys import (
     CLUSTER,
@@ -39,7 +39,7 @@ READY = "ready"
 """The key of an entry for the command that tells when a server is ready."""
 CLIENT = "client"
 """The key that says whether an entry's servers stay on the clients' side of a partition."""
-KEYS = (SERVERS, GROUPS, ACCEPTED_SINGLE_POINTS)
+KEYS = (SERVERS_KEY, GROUPS, ACCEPTED_SINGLE_POINTS)
 EACH_SERVER_PREFIX = "each-server"
 ONE_SERVER_PREFIX = "server"
 """How the names of experiments begin that take away each server in turn, or one server by its name."""
@@ -50,7 +50,7 @@ _CLIENT_ONLY_KEYS = ("service", "secret")
 
 def other_server_entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     """Return the entries under `servers`, each by the name of the component that it becomes."""
-    return {f"{PREFIX}{name}": entry for name, entry in content.get(SERVERS, {}).items()}
+    return {f"{OTHER_SERVER_PREFIX}{name}": entry for name, entry in content.get(SERVERS_KEY, {}).items()}
 
 
 def _list_of_names(hint: str) -> Schema:
@@ -79,10 +79,10 @@ def _entry_schema(written: Any) -> Schema:
 
 def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
     """Return the schemas of these keys in a file with this content."""
-    written = content[SERVERS] if isinstance(content.get(SERVERS), dict) else {}
+    written = content[SERVERS_KEY] if isinstance(content.get(SERVERS_KEY), dict) else {}
     members = _list_of_names("a list of entries, servers, machines or nodes, as in [db1, etcd1]")
     return {
-        SERVERS: mapping_schema({name: _entry_schema(entry) for name, entry in written.items()}),
+        SERVERS_KEY: mapping_schema({name: _entry_schema(entry) for name, entry in written.items()}),
         GROUPS: {"type": "object", "additionalProperties": members, "description": "a mapping, as in {zone-a: [db1]}"},
         ACCEPTED_SINGLE_POINTS: _list_of_names("a list of entries, servers or groups, as in [haproxy]"),
     }
@@ -91,7 +91,7 @@ def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
 def is_experiment_prefix(name: str, kinds: Iterable[str]) -> bool:
     """Return whether a name is already the beginning of an experiment for these kinds of server."""
     taken = {EACH_SERVER_PREFIX, ONE_SERVER_PREFIX}
-    for kind in (components.KNOWN[each] for each in kinds):
+    for kind in (components.SERVER_CLASSES[each] for each in kinds):
         # `working` are the roles of its healthy servers, and `leading` is that of its leader.
         roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]
         taken |= {kind.name, *(f"{kind.name}-{role}" for role in roles)}
@@ -100,12 +100,12 @@ def is_experiment_prefix(name: str, kinds: Iterable[str]) -> bool:
 
 def contradictions(content: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line for each name that is not fit to begin the names of experiments, and for a broken command."""
-    kinds = [name for name in content if name in components.KNOWN and name != SERVERS]
-    for key in (SERVERS, GROUPS):
+    kinds = [name for name in content if name in components.SERVER_CLASSES and name != SERVERS_KEY]
+    for key in (SERVERS_KEY, GROUPS):
         for name in content.get(key, {}):
             if not _VALID_NAME.fullmatch(name):
                 yield f"{key}: {name!r} must be up to 40 lower-case letters, digits and dashes, with a letter first"
-            elif is_experiment_prefix(name, kinds) or (key == GROUPS and name in content.get(SERVERS, {})):
+            elif is_experiment_prefix(name, kinds) or (key == GROUPS and name in content.get(SERVERS_KEY, {})):
                 yield f"{key}.{name}: other experiments begin with this name; choose another"
     for kind, entry in other_server_entries(content).items():
         try:

@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from chaosblink.components.entry import Entry, Url, Values
+from chaosblink.components.entry import Entry, EntryValues, Url
 from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, authority
 from chaosblink.platforms.file.place_keys import ADDRESS
-from chaosblink.system.environment import CALLERS
-from chaosblink.system.redaction import LEFT_OUT, is_ordinary
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
+from chaosblink.system.redaction import REDACTION_MARK, looks_harmless
 
 FROM_URL = "from_url"
 """The key under which an entry that was read names its URL's source. The password is read from there when needed."""
@@ -42,11 +42,11 @@ MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and 
 def read_source(source: str, directory: str | Path) -> str:
     """Return the text at `env:VARIABLE` or `file:PATH`; ValueError with the next step."""
     kind, _, name = source.partition(":")
-    shown = name if _USUAL_NAME.fullmatch(name) or is_ordinary(name) else LEFT_OUT
+    shown = name if _USUAL_NAME.fullmatch(name) or looks_harmless(name) else REDACTION_MARK
     if kind == "env":
-        if name not in CALLERS:
+        if name not in CALLERS_ENVIRONMENT:
             raise ValueError(f"the variable {shown} is not set; export it")
-        return CALLERS[name]
+        return CALLERS_ENVIRONMENT[name]
     try:
         return Path(directory, Path(name).expanduser()).read_text(encoding="utf-8").rstrip("\r\n")
     except (OSError, UnicodeError, RuntimeError) as error:
@@ -75,7 +75,7 @@ def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Pa
     return with_url_values(kind, entry, from_url) | {key: hosts}
 
 
-def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: Values) -> dict[str, Any]:
+def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: EntryValues) -> dict[str, Any]:
     """Return an entry with those settings and files from `Entry.from_url` that it does not set itself."""
     files = {name: f"file:{value}" for name, value in from_url.items() if name not in kind.settings}
     account = {"account": files | entry.get("account", {})} if files else {}

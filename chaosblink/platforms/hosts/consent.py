@@ -19,7 +19,7 @@ from pathlib import Path
 import click
 
 from chaosblink import components
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.history import READ_BACK_KEY
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
@@ -161,9 +161,9 @@ def _servers_and_commands(target: HostsTarget) -> list[str]:
 def _hazards(target: HostsTarget) -> Iterator[str]:
     """Yield a line for each server whose faults can harm more than itself."""
     for name, (component, server) in target.servers.items():
-        if is_other(component):  # we do not know its product
+        if is_other_server(component):  # we do not know its product
             continue
-        if hazard := components.KNOWN[component].advice().hazard(server.output_of):
+        if hazard := components.SERVER_CLASSES[component].advice().hazard(server.output_of):
             yield f"{component}: {name} {hazard}"
 
 

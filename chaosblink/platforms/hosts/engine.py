@@ -2,7 +2,7 @@
 
 An entry is one component's mapping in the platform file, the user's description of their servers. The engine may be on
 this machine or behind ssh, and all commands run in a shell next to it. A `Host` is such a machine: its ssh
-`destination` is empty for this one. `CALLERS` is the user's own environment.
+`destination` is empty for this one. `CALLERS_ENVIRONMENT` is the user's own environment.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.hosts import undo_needs
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolve_host
 from chaosblink.platforms.hosts.shell import CommandFailed, Host, Shell, load_script, shell_assignments
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 PROGRAMS = ("docker", "podman")
 Inspection = dict[str, Any]
@@ -89,7 +89,7 @@ def _host_of_engine(shell: Shell, program: str) -> Host:
     """Return the host on which a program's engine really runs; PlatformError if ssh does not lead there."""
     if shell.host.destination:
         return shell.host
-    if shell.host.sudo and any(map(CALLERS.get, ENGINE_VARIABLES[program])):
+    if shell.host.sudo and any(map(CALLERS_ENVIRONMENT.get, ENGINE_VARIABLES[program])):
         with Shell(Host()) as as_caller:  # sudo drops the variables with which the user has chosen the engine
             engine_host = _host_of_engine(as_caller, program)
             socket = engine_host.engine_socket if engine_host.destination else _engine_url(as_caller, program)
@@ -109,9 +109,9 @@ def _engine_url(shell: Shell, program: str) -> str:
     """Return the URL of the engine that the user has chosen; empty for the default."""
     if program == "docker":
         return shell.run("docker context inspect --format '{{.Endpoints.docker.Host}}' 2>/dev/null || :")
-    if CALLERS.get("CONTAINER_CONNECTION"):
+    if CALLERS_ENVIRONMENT.get("CONTAINER_CONNECTION"):
         raise PlatformError("CONTAINER_CONNECTION names another machine: unset it, and add `ssh: HOST` to the file")
-    return CALLERS.get("CONTAINER_HOST", "")
+    return CALLERS_ENVIRONMENT.get("CONTAINER_HOST", "")
 
 
 def inspect(shell: Shell, program: str, names: list[str]) -> list[Inspection]:

@@ -19,7 +19,7 @@ from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.hosts.process import Machine
 from chaosblink.platforms.hosts.server import resolve_host, split_address
 from chaosblink.platforms.hosts.target import HostsTarget, disconnect_all
-from chaosblink.system.environment import forget_network
+from chaosblink.system.environment import drop_network_variables
 
 
 class _ReadOnly(HostsTarget):
@@ -75,7 +75,7 @@ def open_read_only(file: Path | None, parts: Parts, private: Path) -> Iterator[H
         target_class = _ReadOnly if file else _Discovered
         target = target_class.of(file or private, Parts(parts.content | without_sudo))
         target.keep_secrets_in(private)
-        forget_network()
+        drop_network_variables()
         yield target
     finally:
         disconnect_all()

@@ -1,8 +1,8 @@
 """The one way to run a command on any host: a POSIX shell that reads from a pipe, here or behind the user's `ssh`.
 
 Commands travel on the shell's input, so they appear in no process list, and the time of one is known to a round trip.
-After each command the shell prints a random marker and the exit status, which end its output. `CALLERS` is the user's
-own environment.
+After each command the shell prints a random marker and the exit status, which end its output. `CALLERS_ENVIRONMENT` is
+the user's own environment.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from typing import Any
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import logins
-from chaosblink.system.environment import CALLERS, LANGUAGE
+from chaosblink.system.environment import CALLERS_ENVIRONMENT, ENGLISH_UTF8
 from chaosblink.system.redaction import redacted
 
 COMMAND_TIMEOUT_S = 60.0
@@ -104,7 +104,7 @@ class Shell:
         self._lock = threading.Lock()
         self._end = f"end-{secrets.token_hex(8)}"
         """The marker that follows each command's output."""
-        environment = {name: value for name, value in CALLERS.items() if not name.startswith("CHAOSBLINK_")}
+        environment = {name: value for name, value in CALLERS_ENVIRONMENT.items() if not name.startswith("CHAOSBLINK_")}
         environment["PATH"] = os.environ.get("PATH", os.defpath)
         command = host.command()
         login = logins.shared_ssh_command(command, environment) if host.destination else nullcontext(command)
@@ -166,7 +166,7 @@ class Shell:
 
     def _prepare(self) -> None:
         """Skip what a login prints, and find root's programs too."""
-        self.run(f"{shell_assignments(**LANGUAGE)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
+        self.run(f"{shell_assignments(**ENGLISH_UTF8)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
         if socket := self.host.engine_socket:
             self.run(f"{shell_assignments(DOCKER_HOST=socket, CONTAINER_HOST=socket)}export DOCKER_HOST CONTAINER_HOST")
 

@@ -26,7 +26,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import components
 from chaosblink.components.entry import CERTIFIED_NAMES
-from chaosblink.components.other_servers import PREFIX, is_other
+from chaosblink.components.other_servers import OTHER_SERVER_PREFIX, is_other_server
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, split_hosts
 from chaosblink.platforms.file.path_keys import without_header_values
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
@@ -38,9 +38,9 @@ from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer, Location
-from chaosblink.system.environment import DESCRIPTION, forget_network
-from chaosblink.system.redaction import NAMED, SHORTEST
-from chaosblink.system.state import state_root, unwritable, write_private
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE, drop_network_variables
+from chaosblink.system.redaction import MIN_SECRET_LENGTH, SECRET_VARIABLE_PATTERN
+from chaosblink.system.state import state_root, why_unwritable, write_private
 
 SERVER_CLASSES: dict[str, type[HostedServer]] = {
     CONTAINERS: Container,
@@ -131,7 +131,7 @@ class HostsTarget(FileTarget):
 
         The files with the accounts' secrets are deleted on exit.
         """
-        if why := unwritable(self.state):
+        if why := why_unwritable(self.state):
             raise PlatformError(f"the journal of faults cannot be written: {why}; name a folder in CHAOSBLINK_STATE")
         self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self.hold():
@@ -147,14 +147,14 @@ class HostsTarget(FileTarget):
             for name, content in {**files, SUMMARY_FILE: json.dumps(summary).encode()}.items():
                 (self._shared / name).parent.mkdir(parents=True, exist_ok=True)
                 write_private(self._shared / name, content)
-            forget_network()
+            drop_network_variables()
             self._in_use = self._holds = True
-            os.environ[DESCRIPTION] = str(self._shared / SUMMARY_FILE)
+            os.environ[PLATFORM_FILE_VARIABLE] = str(self._shared / SUMMARY_FILE)
             try:
                 yield self
             finally:
                 self._holds = False
-                del os.environ[DESCRIPTION]
+                del os.environ[PLATFORM_FILE_VARIABLE]
                 shutil.rmtree(self._private, ignore_errors=True)
                 disconnect_all()
 
@@ -181,7 +181,7 @@ class HostsTarget(FileTarget):
         for component, name in written:
             server = server_of(name, self._entries[component] | {"port": self.parts[component].port_of(name)})
             short = server.short_name
-            instance_name = short if uses[short] == 1 else f"{component.removeprefix(PREFIX)}-{short}"
+            instance_name = short if uses[short] == 1 else f"{component.removeprefix(OTHER_SERVER_PREFIX)}-{short}"
             servers[instance_name] = ComponentServer(component, server)
         if len(servers) < len(written):
             raise PlatformError("the platform file names one machine twice in an entry; use aliases from ssh's config")
@@ -254,7 +254,7 @@ class HostsTarget(FileTarget):
         Such a server must not keep the stores from being tested, so `cannot` does not ask it.
         """
         component, server = self.servers[name]
-        if not is_other(component):
+        if not is_other_server(component):
             return ""
         try:
             if not (why := server.cannot(fault)) and fault == "isolate":
@@ -263,7 +263,7 @@ class HostsTarget(FileTarget):
             return str(error)
         return why
 
-    def cannot_restart_in_partition(self) -> str:
+    def why_restart_ends_partition(self) -> str:
         if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self._product_servers):
             return ""
         return "a restart would end the partition, unless each server has a machine of its own"
@@ -298,13 +298,15 @@ class HostsTarget(FileTarget):
         server = self.server(instance)
         variables = engine.environment_of(server.inspect()) if isinstance(server, Container) else {}
         return [
-            value for name, value in variables.items() if re.search(f"(?i){NAMED}", name) and len(value) >= SHORTEST
+            value
+            for name, value in variables.items()
+            if re.search(f"(?i){SECRET_VARIABLE_PATTERN}", name) and len(value) >= MIN_SECRET_LENGTH
         ]
 
     def _located(self, name: str) -> dict[str, Any]:
         """Return a server's `Instance` as JSON."""
         component, server = self.servers[name]
-        address, port, known_as = Location("", 0) if is_other(component) else server.locate()
+        address, port, known_as = Location("", 0) if is_other_server(component) else server.locate()
         if not isinstance(server, Container) and len(service_addresses := self.parts[component].entrances) == 1:
             [(floating, _)] = service_addresses  # it moves to the next leader, so it does not identify this server
             known_as = tuple(each for each in known_as if each != floating)
@@ -326,7 +328,7 @@ class HostsTarget(FileTarget):
         """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
         yield from (host for host, _ in store.entrances)
         for one in self.instances():
-            if not is_other(one.component) and components.store_for(one.component) == store.component:
+            if not is_other_server(one.component) and components.store_served_by(one.component) == store.component:
                 server = self.server(one)
                 yield from one.known_as.split(",")
                 if written := self.parts[one.component].servers[server.name]:
@@ -368,7 +370,7 @@ class HostsTarget(FileTarget):
     @cached_property
     def _product_servers(self) -> list[str]:
         """The servers that are not in the file's `servers`. Only they decide which faults the platform allows."""
-        return [name for name, (component, _) in self.servers.items() if not is_other(component)]
+        return [name for name, (component, _) in self.servers.items() if not is_other_server(component)]
 
     def _ask_each_server(self, ask: Callable[[str], T], only: list[str] | None = None) -> dict[str, T]:
         """Call `ask` with the name of each server, or of `only` these, at the same time."""

@@ -16,7 +16,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.manifests import secret_manifest
-from chaosblink.system.certificates import authority, issue_files
+from chaosblink.system.certificates import issue_files, self_signed_ca
 
 LIFETIME = datetime.timedelta(days=90)
 """`chaosblink allow` renews the certificates; without that, chaos is no longer allowed after 90 days."""
@@ -30,7 +30,7 @@ def issue() -> tuple[Files, Files]:
     The CA's key is discarded, so no further certificate can be issued that the agents would accept.
     """
     ca_key = ec.generate_private_key(ec.SECP256R1())
-    ca = authority("BlinkChaos agents", ca_key, LIFETIME)
+    ca = self_signed_ca("BlinkChaos agents", ca_key, LIFETIME)
     for_agents = issue_files(ca, ca_key, LIFETIME, [SERVER_NAME], purpose=ExtendedKeyUsageOID.SERVER_AUTH)
     for_runs = issue_files(ca, ca_key, LIFETIME, ["chaosblink-run"], purpose=ExtendedKeyUsageOID.CLIENT_AUTH)
     return for_agents, for_runs

@@ -18,7 +18,7 @@ from typing import Any
 
 import httpx
 
-from chaosblink.components.tls import lenient
+from chaosblink.components.tls import without_strict_x509
 from chaosblink.instances import PlatformError, authority
 
 SERVER_NAME = "chaosblink-agent"
@@ -126,6 +126,6 @@ def start_heartbeat(agent: Agent) -> None:
 def _tls_context(directory: str) -> ssl.SSLContext:
     folder = Path(directory)
     # Strict verification would refuse a CA from release 0.7.0, which has no key usage.
-    context = lenient(ssl.create_default_context(cafile=str(folder / "ca.crt")))
+    context = without_strict_x509(ssl.create_default_context(cafile=str(folder / "ca.crt")))
     context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
     return context

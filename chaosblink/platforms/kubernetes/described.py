@@ -36,7 +36,7 @@ from chaosblink.platforms.kubernetes.listing import is_pod_ready
 from chaosblink.platforms.kubernetes.names import GRANTED_FILE
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, open_or_reuse
 from chaosblink.recording import traits
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from chaosblink.system.state import write_private
 
 NETWORK_POLICY_ADVICE = "let the namespace chaosblink pass your NetworkPolicies"
@@ -168,4 +168,4 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
 def open_cluster(name: str) -> KubernetesTarget:
     """Return the platform of the file that came with this pod; the user's own command has checked the rights."""
-    return open_or_reuse(name, lambda api: DescribedTarget.of(api, name, Path(os.environ[DESCRIPTION])))
+    return open_or_reuse(name, lambda api: DescribedTarget.of(api, name, Path(os.environ[PLATFORM_FILE_VARIABLE])))

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from chaosblink import components
 from chaosblink.components.installers import PROXY_OR_EXPORTER
-from chaosblink.components.other_servers import is_other
+from chaosblink.components.other_servers import is_other_server
 from chaosblink.instances import Instance, PlatformError, authority, raise_if_any
 from chaosblink.platforms.file import path_keys
 from chaosblink.platforms.file.label_selectors import selects
@@ -46,7 +46,7 @@ def _server_container(pod: Json, part: Part) -> str:
     with_port = [name for name, ports in ports_by_container.items() if part.port in ports]
     # A proxy or exporter is a sidecar, unless the entry is one of the user's further servers, which may be proxies.
     no_sidecars = [
-        name for name in ports_by_container if is_other(part.component) or not PROXY_OR_EXPORTER.search(name)
+        name for name in ports_by_container if is_other_server(part.component) or not PROXY_OR_EXPORTER.search(name)
     ]
     candidates = [part.container] if part.container else (with_port or no_sidecars or list(ports_by_container))
     if len(candidates) != 1 or candidates[0] not in ports_by_container:
@@ -136,7 +136,7 @@ def _keys_of_new_secret(api: Api, part: Part) -> tuple[str, ...]:
     needed = part.product.needed(part.written)
     if needed != part.product.account:
         return needed
-    known_installers = components.KNOWN[part.component].signs().installers
+    known_installers = components.SERVER_CLASSES[part.component].signs().installers
     installers = [each for each in known_installers if each.selector and each.extra_account_keys]
     pods = api.pods(part.namespace, part.selector) if installers else []
     for installer in installers:
@@ -174,7 +174,9 @@ def read_header_secret(api: Api, parts: Parts, key_in_file: str, source: str) ->
 
 def _how_to_add_key(part: Part, name: str, keys: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
-    other_keys = components.KNOWN[part.component].signs().other_keys  # the names that common charts use instead
+    other_keys = (
+        components.SERVER_CLASSES[part.component].signs().other_keys
+    )  # the names that common charts use instead
     likely = [key for key in keys if key in other_keys.get(name, ()) or name in key.lower()]
     if not likely and name in part.product.settings:
         return f"add `{name}: NAME` to the entry"

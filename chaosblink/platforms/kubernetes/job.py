@@ -23,8 +23,8 @@ from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret_manifest
 from chaosblink.system import plugins, subject
-from chaosblink.system.environment import DESCRIPTION, SUMMARY_FOLLOWS
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE, SUMMARY_FOLLOWS_VARIABLE
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout, until, wait_or_fail
 
@@ -34,7 +34,7 @@ ENDED_WITHIN_S = 120.0
 """Seconds for the pod to end, after its log has ended or its Job was removed."""
 _RESUME_AFTER_S = 0.2
 ShowLine = Callable[[str], None]
-USER_FILES_FOLDER = names.MOUNTED / "values"
+USER_FILES_FOLDER = names.POD_MOUNTS_FOLDER / "values"
 """The folder in the pod that has the platform file and the user's other files."""
 MAX_FILES_BYTES = 900_000
 """Bytes of all files together; a Secret holds 1 MiB."""
@@ -80,7 +80,7 @@ class Job:
         try:
             return self.run(say)
         finally:
-            with undisturbed():  # Ctrl-C must not interrupt the removal
+            with interrupts_ignored():  # Ctrl-C must not interrupt the removal
                 self.remove()
 
     def address(self) -> str:
@@ -194,9 +194,9 @@ class DescribedJob(Job):
         # A Secret's keys cannot be paths, so the files are numbered.
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
         pod = pod_variables(api, image, words, options, folder)
-        pod["variables"] = {DESCRIPTION: str(USER_FILES_FOLDER / "platform")}
-        if os.environ.get(SUMMARY_FOLLOWS):
-            pod["variables"][SUMMARY_FOLLOWS] = "1"
+        pod["variables"] = {PLATFORM_FILE_VARIABLE: str(USER_FILES_FOLDER / "platform")}
+        if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):
+            pod["variables"][SUMMARY_FOLLOWS_VARIABLE] = "1"
         pod["volumes"] = {
             "secrets": {"emptyDir": {}},
             "ca": {"emptyDir": {}},
@@ -204,7 +204,7 @@ class DescribedJob(Job):
             "tmp": {"emptyDir": {"medium": "Memory"}},
         }
         contents = secret_manifest(name, {str(number): content for number, content in enumerate(files.values())})
-        job_objects = render("job", name=name, subject=subject.current(), **pod)
+        job_objects = render("job", name=name, subject=subject.current_subject(), **pod)
         super().__init__(api, name, image, [contents, *job_objects])
 
 

@@ -12,7 +12,7 @@ import jinja2
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPLY_PATCH, Api, Json, NotFound
 from chaosblink.system import yaml_files
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 MANAGER = "chaosblink"
 DEFAULT_VARIABLES = {
@@ -30,7 +30,7 @@ DEFAULT_VARIABLES = {
 def render(template: str, *folders: Path, **variables: Any) -> list[dict[str, Any]]:
     """Return the objects of a file in platform/kubernetes, or in these other folders."""
     environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader([PLATFORM / "kubernetes", *folders]),
+        loader=jinja2.FileSystemLoader([PLATFORM_FOLDER / "kubernetes", *folders]),
         undefined=jinja2.StrictUndefined,
         autoescape=False,
     )

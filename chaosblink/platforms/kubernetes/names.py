@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.locations import MOUNTED as MOUNTED
+from chaosblink.system.locations import POD_MOUNTS_FOLDER as POD_MOUNTS_FOLDER
 
 NAMESPACE = "chaosblink"
 CHAOS_LABEL = "chaosblink.io/chaos"
@@ -49,7 +49,7 @@ def allow_command(cluster: str) -> str:
 
 def mounted_file(*parts: str) -> Path:
     """Return the path of a file mounted into this pod; PlatformError if it is missing."""
-    path = MOUNTED.joinpath(*parts)
+    path = POD_MOUNTS_FOLDER.joinpath(*parts)
     if not path.exists():
         raise PlatformError(f"this pod has no {'/'.join(parts)}: it is missing in its Secret or ConfigMap")
     return path

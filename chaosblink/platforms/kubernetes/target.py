@@ -23,7 +23,7 @@ from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, connect
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, is_pod_ready
-from chaosblink.system.holder import handed_on
+from chaosblink.system.holder import shared_with_children
 from chaosblink.system.state import write_private
 
 
@@ -99,7 +99,7 @@ class KubernetesTarget(Target):
     @contextmanager
     def hold(self) -> Iterator[None]:
         """Hold the cluster's lease, publish this run's token to the agents, and let child processes use both."""
-        with lease.hold_lease(self.api, platform.node(), self._token), handed_on(self.state):
+        with lease.hold_lease(self.api, platform.node(), self._token), shared_with_children(self.state):
             yield
 
     def agent(self, node: str) -> Agent:

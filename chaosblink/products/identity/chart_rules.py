@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.components.installers import COMPONENT
+from chaosblink.components.installers import COMPONENT_LABEL
 from chaosblink.conformance.charts.failover_rules import is_spread
 from chaosblink.conformance.charts.objects import mapping_at
 from chaosblink.conformance.charts.release import Container, Workload
@@ -51,10 +51,10 @@ def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if not workload.object.source or not any(container.image == "zitadel" for container in workload.containers):
         return {}
-    if workload.labels.get(COMPONENT) in ("init", "setup"):
+    if workload.labels.get(COMPONENT_LABEL) in ("init", "setup"):
         later = {"annotations": {"helm.sh/hook": "post-install,pre-upgrade"}}
         return {"chart-hooks": {"initJob": later, "setupJob": later}}
-    if workload.labels.get(COMPONENT) != "start":
+    if workload.labels.get(COMPONENT_LABEL) != "start":
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     own = spread | {"labelSelector": mapping_at(workload.object.spec, "selector")}

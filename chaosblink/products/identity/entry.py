@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import ClassVar
 
-from chaosblink.components.entry import CA, Entry, Setting, Values
+from chaosblink.components.entry import CA_CERT_KEY, Entry, EntryValues, Setting
 
 ZITADEL_ACCOUNT_KEYS = ("login_client_token", "login_client_id", "redirect_uri")
 """Further values of the account; the first one selects ZITADEL's way to log in."""
@@ -33,11 +33,11 @@ class IdentityEntry(Entry):
     }
     needs_account = True
     account = ("username", "password", "client_id")
-    optional_account = ("client_secret", *ZITADEL_ACCOUNT_KEYS, CA)
+    optional_account = ("client_secret", *ZITADEL_ACCOUNT_KEYS, CA_CERT_KEY)
     has_data = takes_may_lose = False
 
     @classmethod
-    def needed(cls, values: Values) -> tuple[str, ...]:
+    def needed(cls, values: EntryValues) -> tuple[str, ...]:
         """Return the account's values that the chosen way to log in needs."""
         if values.get("login") == "forms":
             return (*cls.account, "redirect_uri")
@@ -52,7 +52,7 @@ class IdentityEntry(Entry):
             yield f"login_service is not used with `login: {written['login']}`; remove one of them"
 
     @classmethod
-    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+    def for_clients(cls, values: EntryValues, host: str) -> tuple[EntryValues, EntryValues]:
         """Return our clients' settings and secrets, with the whole account as one further JSON file."""
         settings, secrets = super().for_clients(values, host)
         account = secrets | {name: values[name] for name in LOGIN_METHOD_KEYS if name in values}

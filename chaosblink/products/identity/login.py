@@ -91,7 +91,7 @@ class LoginFailed(Exception):
     """A step got a wrong answer; the message is `<step>:<status or what was wrong>`, without secrets."""
 
     def __init__(self, message: str = "", said: str = "") -> None:
-        """`said` is the server's own reason. It may repeat a secret, so print it only through `quotes.safe`."""
+        """`said` is the server's own reason. It may have a secret, so print it only via `quotes.without_secrets`."""
         super().__init__(message)
         self.said = said
 
@@ -179,13 +179,13 @@ def raise_unless_ok(step: str, answer: Response) -> None:
     """Raise LoginFailed unless the status is 2xx or 3xx."""
     raise_if_unavailable(step, answer)
     if not 200 <= answer.status < 400:
-        raise LoginFailed(f"{step}:{answer.status}", quotes.reason(answer.body))
+        raise LoginFailed(f"{step}:{answer.status}", quotes.error_reason(answer.body))
 
 
 def raise_if_unavailable(step: str, answer: Response) -> None:
     """Raise IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
     if answer.status >= 500 or (answer.status == 404 and b"unable to set instance" in answer.body):
-        raise IdentityAway(f"{step}:{answer.status}", quotes.reason(answer.body))
+        raise IdentityAway(f"{step}:{answer.status}", quotes.error_reason(answer.body))
 
 
 def _authorize(person: Person, authorization: Authorization) -> Generator[Request, Response, str]:
@@ -214,7 +214,7 @@ def _load_login_page(person: Person, address: str) -> Generator[Request, Respons
 
 
 def _error_in_url(address: str) -> str:
-    return quotes.in_fields(dict(parse_qsl(urlsplit(address).query)))
+    return quotes.reason_in_fields(dict(parse_qsl(urlsplit(address).query)))
 
 
 def _create_session(person: Person, opened: OnSessionOpened) -> Generator[Request, Response, dict[str, str]]:
@@ -225,7 +225,7 @@ def _create_session(person: Person, opened: OnSessionOpened) -> Generator[Reques
     session_id = json_field("session", answer, "sessionId")
     opened(_session_api_request(person, "logout", "DELETE", f"/v2/sessions/{session_id}", {}))
     answer = yield password_check_request(person, session_id)
-    if answer.status == 400 and MENTIONS_PASSWORD.search(message := quotes.reason(answer.body)):
+    if answer.status == 400 and MENTIONS_PASSWORD.search(message := quotes.error_reason(answer.body)):
         raise WrongPassword("password:400", message)
     return {"sessionId": session_id, "sessionToken": json_field("password", answer, "sessionToken")}
 

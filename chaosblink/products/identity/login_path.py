@@ -13,9 +13,9 @@ from collections.abc import Iterator
 
 import aiohttp
 
-from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.connections import Attempt, rotate_addresses
 from chaosblink.clients.https import session
-from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
 from chaosblink.history import Outcome
 from chaosblink.products.identity.login import LoginFailed, LoginSteps, Person, Request, Response, Tokens, login
 from chaosblink.products.identity.route import LoginRoute
@@ -30,7 +30,7 @@ class LoginPath:
         """ValueError when the spec has no route to the identity."""
         self._route = LoginRoute.of(spec)
         self._context = self._route.trust()
-        self._turns = turns(self._route.address)
+        self._turns = rotate_addresses(self._route.address)
         self._people = itertools.cycle(seeded_people(self._route))
 
     async def open(self) -> None:
@@ -60,7 +60,7 @@ class LoginPath:
 
 def seeded_people(route: LoginRoute) -> list[Person]:
     """Return all users of a route; OSError when a secret file cannot be read."""
-    password, token = secret(route.password_file), secret(route.login_client_token_file)
+    password, token = read_secret_file(route.password_file), read_secret_file(route.login_client_token_file)
     names = (f"user-{number}@{route.user_domain}" for number in range(route.users))
     return [
         Person(name, password, token, route.client_id, route.redirect_uri, login_client_id=route.login_client_id)
@@ -106,7 +106,7 @@ def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
             attempt = Attempt("probe", 0, 0, within_s)  # it is not recorded, so its times do not matter
-            return await log_in(route, turns(route.address), route.trust(), seeded_people(route)[0], attempt)
+            return await log_in(route, rotate_addresses(route.address), route.trust(), seeded_people(route)[0], attempt)
 
     return asyncio.run(bounded())
 

@@ -20,8 +20,8 @@ import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.https import session, trust
-from chaosblink.clients.spec import secret
+from chaosblink.clients.https import context_trusting, session
+from chaosblink.clients.spec import read_secret_file
 from chaosblink.components.asking import NO_TLS
 from chaosblink.instances import authority
 from chaosblink.products.identity import login_forms
@@ -75,7 +75,7 @@ def password_grant(issuer: str, account: dict[str, str], opened: OnSessionOpened
     places = {"revoke_at": revoke.path, "token_at": token.path, "userinfo_at": userinfo.path}
     user = {key: account[key] for key in account.keys() & {"username", "password"}}
     granted = yield oauth_client_request("token", token.path, account, **user, grant_type="password", scope="openid")
-    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.reason(granted.body)):
+    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.error_reason(granted.body)):
         raise WrongPassword(f"token:{granted.status}", message)
     tokens = tokens_after_grant("token", Tokens("", "", session=places, via=VIA_PASSWORD_GRANT), granted)
     opened(revocation_request(account, tokens))
@@ -195,8 +195,8 @@ class OpenIdPath(LoginPath):
 
     def __init__(self, route: OpenIdRoute) -> None:
         self._provider = route
-        self.accounts = one_account_per_user(json.loads(secret(route.account_file)))
-        self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
+        self.accounts = one_account_per_user(json.loads(read_secret_file(route.account_file)))
+        self._tls = context_trusting(route.ca_file) if route.ca_file else NO_TLS
         self._own_accounts = divide_accounts(self.accounts)[0]
         self._busy = dict.fromkeys(range(len(self._own_accounts)), 0)
         """Each user's logins under way; the user who waited longest is first."""
@@ -310,7 +310,7 @@ class OpenIdPath(LoginPath):
     def without_secrets(self, message: str) -> str:
         """Return the provider's words, fit to be printed."""
         hidden = ("password", "client_secret", "login_client_token")
-        return quotes.safe(message, (account.get(key, "") for account in self.accounts for key in hidden))
+        return quotes.without_secrets(message, (account.get(key, "") for account in self.accounts for key in hidden))
 
     async def _send(self, client: aiohttp.ClientSession, request: Request) -> Response:
         issuer = urlsplit(self._provider.issuer)

@@ -36,9 +36,9 @@ class LoginRoute(Route):
     forms: bool = False
     """Whether the forms of ZITADEL's login v1 are checked too. The prober always uses the session API."""
 
-    def trust(self) -> tls.Trust:
+    def trust(self) -> tls.ReloadingContext:
         """Return a browser's TLS context; OSError or SSLError if the CA's file cannot be used."""
-        return tls.trust(self.ca_file, curve=tls.CHEAP_CURVE)
+        return tls.context_trusting(self.ca_file, curve=tls.CHEAP_CURVE)
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from chaosblink.components.server import Answer, Http, Known, Page, Server
 from chaosblink.components.signs import Signs
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance, Service
 from chaosblink.products.identity.entry import IdentityEntry
 from chaosblink.products.identity.signs import SIGNS
@@ -49,7 +49,7 @@ class Identity(Server):
             return Http(
                 discovery_path(issuer.geturl()), host=certified or "", headers=headers
             )  # without a host, no TLS
-        return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA) else "")
+        return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA_VARIABLE) else "")
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:

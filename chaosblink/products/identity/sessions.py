@@ -18,9 +18,9 @@ from urllib.parse import urlencode
 
 import aiohttp
 
-from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.connections import Attempt, rotate_addresses
 from chaosblink.clients.https import session
-from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.spec import Spec, read_secret_file
 from chaosblink.history import Operation, Outcome
 from chaosblink.products.identity import login_forms, openid
 from chaosblink.products.identity.login import (
@@ -160,7 +160,7 @@ class ZitadelSessions(SessionChecks):
         self._route = route
         self._context = route.trust()
         self._people = [replace(person, scope=f"{person.scope} offline_access") for person in seeded_people(route)[:3]]
-        self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
+        self._api = route.api_client_id, read_secret_file(route.api_secret_file) if route.api_secret_file else ""
         self._replaced = Tokens("", "")
         """The second user's tokens from before their renewal."""
 
@@ -174,7 +174,9 @@ class ZitadelSessions(SessionChecks):
         if self._route.forms:
             steps = login_forms.login(self._people[0])
             attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
-            tokens.append(await run_login_steps(self._route, turns(self._route.address), self._context, steps, attempt))
+            tokens.append(
+                await run_login_steps(self._route, rotate_addresses(self._route.address), self._context, steps, attempt)
+            )
         self._tokens = tokens
         self.via = tokens[0].via
 
@@ -221,7 +223,7 @@ class ZitadelSessions(SessionChecks):
 
     async def _log_in(self, person: Person, earlier: Tokens | None = None) -> Tokens:
         attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
-        return await log_in(self._route, turns(self._route.address), self._context, person, attempt, earlier)
+        return await log_in(self._route, rotate_addresses(self._route.address), self._context, person, attempt, earlier)
 
     async def _must_work(self, request: Request) -> None:
         raise_unless_ok(request.step, await self._ask(request))
@@ -244,7 +246,7 @@ class ZitadelSessions(SessionChecks):
         return answer
 
     async def _send(self, request: Request) -> Response:
-        async with session(turns(self._route.address), self._context, limit=1) as client:
+        async with session(rotate_addresses(self._route.address), self._context, limit=1) as client:
             answer = await send_request(client, self._route, request)
         raise_if_unavailable(request.step, answer)
         return answer

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
-from chaosblink.components.signs import ContainerFacts, Guess, Signs
+from chaosblink.components.installers import COMPONENT_LABEL, INSTANCE_LABEL, NAME_LABEL, Installer
+from chaosblink.components.signs import ContainerFacts, ProposedValue, Signs
 from chaosblink.products.identity.entry import ISSUER_PATTERN, ZITADEL_ACCOUNT_KEYS
 
 TLS_PORT = 8443
@@ -21,24 +21,24 @@ INSTALLERS = (
         Installer(
             KEYCLOAK,
             marks,
-            (INSTANCE, label),
-            (COMPONENT,),
+            (INSTANCE_LABEL, label),
+            (COMPONENT_LABEL,),
             kind="identity",
             ports=(8080, TLS_PORT),
             account_comment="the client must allow direct access grants",
             container_pattern="(?m)^keycloak",
         )
-        for label, marks in (("app", "app=keycloak"), (NAME, f"{NAME} in (keycloak,keycloakx)"))
+        for label, marks in (("app", "app=keycloak"), (NAME_LABEL, f"{NAME_LABEL} in (keycloak,keycloakx)"))
     ),
     Installer(
         "ZITADEL's chart",
-        f"{NAME}=zitadel,{COMPONENT}=start",
-        (INSTANCE, NAME),
-        (COMPONENT,),
+        f"{NAME_LABEL}=zitadel,{COMPONENT_LABEL}=start",
+        (INSTANCE_LABEL, NAME_LABEL),
+        (COMPONENT_LABEL,),
         kind="identity",
         ports=(8080,),
         extra_account_keys=ZITADEL_ACCOUNT_KEYS,
-        login_page_selector=f"{COMPONENT}=login",
+        login_page_selector=f"{COMPONENT_LABEL}=login",
     ),
 )
 
@@ -46,7 +46,7 @@ INSTALLERS = (
 class IdentitySigns(Signs):
     """Proposes the issuer and the CA from the definition of a container."""
 
-    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, ProposedValue]:
         """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
         host = facts.plain_values.get("url") or facts.probed_host
         base = (host if "://" in host else f"https://{host}").rstrip("/")
@@ -55,7 +55,7 @@ class IdentitySigns(Signs):
         issuer = base.removesuffix(prefix) + path  # the URL may already end in that prefix
         if not host or not re.fullmatch(ISSUER_PATTERN, issuer):
             issuer = f"{'https' if self.uses_tls(facts) else 'http'}://{facts.service}{path}"
-        return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
+        return {"issuer": ProposedValue(issuer, "a guess: the test user's issuer")}
 
     def uses_tls(self, facts: ContainerFacts) -> bool:
         """Return whether the server listens on the usual port for TLS."""

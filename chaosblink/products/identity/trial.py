@@ -11,7 +11,7 @@ import re
 import aiohttp
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.quotes import POLICIES, unanswered
+from chaosblink.clients.quotes import NETWORK_POLICY_ADVICE, why_unanswered
 from chaosblink.products.identity.login import LoginFailed, Request, raise_unless_ok
 from chaosblink.products.identity.openid import VIA_PASSWORD_GRANT, OpenIdPath
 from chaosblink.products.identity.route import OpenIdRoute
@@ -78,12 +78,12 @@ async def _first_login_problem(provider: OpenIdPath, route: OpenIdRoute) -> str:
         return "; ".join(filter(None, (problem, next(fitting, ""))))
     except TimeoutError:
         if not who:
-            return f"its pods answer, but its Service does not; check service, and {POLICIES}"
+            return f"its pods answer, but its Service does not; check service, and {NETWORK_POLICY_ADVICE}"
         if attempt.step == "page":
-            return f"{who}login_service does not answer; check its pods, and {POLICIES}"
+            return f"{who}login_service does not answer; check its pods, and {NETWORK_POLICY_ADVICE}"
         return f"{who}the provider is reachable, but the step `{attempt.step}` got no answer in {LOGIN_WITHIN_S:g} s"
     except (aiohttp.ClientError, OSError, ValueError) as error:
-        return f"{who}{attempt.step}: {unanswered(error, 'check ca.crt')}"
+        return f"{who}{attempt.step}: {why_unanswered(error, 'check ca.crt')}"
     finally:
         await provider.close()
     return ""

@@ -122,7 +122,7 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
     how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
     refused = partial(NotChecked, grant=how)
     with (
-        passwords.login(login["name"], login["password"], (at.host, at.port), refused),
+        passwords.guard_login(login["name"], login["password"], (at.host, at.port), refused),
         _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api,
     ):
         try:
@@ -154,7 +154,7 @@ def _request_json(api: httpx.Client, method: str, path: str, service: Service, p
     answer = api.request(method, path)
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(user_key):
         account = service.value(user_key), service.value(password_key)
-        with passwords.login(*account, (url.host, url.port or 0), refused):
+        with passwords.guard_login(*account, (url.host, url.port or 0), refused):
             answer = api.request(
                 method, path, auth=account, extensions=patroni_login.login_guard_extensions(url, service)
             )

@@ -14,7 +14,7 @@ from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
 from chaosblink.products.postgresql import libpq
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 _INVALID_PARAMETER = "target_session_attrs"
 """libpq refuses a wrong value for it after it has read and checked its settings, and before it opens a socket."""
@@ -26,10 +26,11 @@ def resolve_parameters(written: Mapping[str, str]) -> dict[str, str]:
     """Return libpq's parameters that differ from its defaults; ValueError if libpq refuses them.
 
     `written` has the URL's parameters. They override the service file, which overrides the variables. PQconndefaults
-    would be simpler, but it does not report a service that is missing. `CALLERS` is the user's original environment.
+    would be simpler, but it does not report a service that is missing. `CALLERS_ENVIRONMENT` is the user's original
+    environment.
     """
     variables = {"PGUSER": _UNSET, "PGDATABASE": _UNSET}
-    variables |= {name: value for name, value in CALLERS.items() if name.startswith("PG") and value}
+    variables |= {name: value for name, value in CALLERS_ENVIRONMENT.items() if name.startswith("PG") and value}
     with libpq.pg_variables_hidden():
         os.environ.update(variables)
         try:

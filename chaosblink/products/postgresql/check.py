@@ -16,7 +16,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients.stores.store import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Concern, Obstacle, RunRequirements
 from chaosblink.instances import Instance, one_line
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql import libpq
@@ -96,7 +96,11 @@ ORDER BY 3 LIMIT 1
 
 
 def concerns(
-    route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand, budget: int = WAITING_LIMIT
+    route: PostgresqlRoute,
+    leader: Instance,
+    servers: list[Instance],
+    demand: RunRequirements,
+    budget: int = WAITING_LIMIT,
 ) -> Iterator[Concern]:
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
     found: list[Concern] = []
@@ -192,7 +196,7 @@ def _check_timeouts(link: Connection) -> Iterator[Concern]:
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
 
 
-def _check_password_expiry(link: Connection, route: PostgresqlRoute, demand: Demand) -> Iterator[Concern]:
+def _check_password_expiry(link: Connection, route: PostgresqlRoute, demand: RunRequirements) -> Iterator[Concern]:
     """Yield a concern if the password expires during the run.
 
     An account that Vault leases may expire, provided that its file then names the next one, and that a lasting role

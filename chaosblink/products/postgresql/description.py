@@ -3,7 +3,8 @@
 A *platform file* is the YAML that tells us where the user's servers are, and an *entry* is one product's section of it.
 
 - `PostgresqlEntry` declares the entry's keys, and reads them from a connection URL. The *caller* is the user who runs
-  our command, and `CALLERS` is their environment. *Protections* are the libpq parameters that guard the password.
+  our command, and `CALLERS_ENVIRONMENT` is their environment. *Protections* are the libpq parameters that guard the
+  password.
 - `SIGNS` lets `chaosblink describe` recognize the servers among pods and containers. To support another operator, add
   it to `INSTALLERS`.
 - `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
@@ -16,24 +17,24 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, Likely
+from chaosblink.components.advice import WRONG_ACCOUNT_REMEDY, Advice, Cause, Failure, LikelyCause
 from chaosblink.components.entry import (
-    CA,
+    CA_CERT_KEY,
     CERTIFIED_NAMES,
     CONNECTION_BUDGET,
     CONNECTION_BUDGET_SETTING,
-    TLS,
+    TLS_KEY,
     TLS_SETTING,
     USERNAME,
     Entry,
+    EntryValues,
     Setting,
     Url,
-    Values,
     with_system_ca,
 )
-from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
+from chaosblink.components.installers import COMPONENT_LABEL, INSTANCE_LABEL, NAME_LABEL, Installer
 from chaosblink.components.server import Library
-from chaosblink.components.signs import ContainerFacts, Door, Guess, Members, RunningServers, Signs, Told
+from chaosblink.components.signs import ContainerFacts, Door, Members, ProposedValue, RunningServers, Signs, Told
 from chaosblink.instances import PlatformError, Service
 from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_WAITS_S,
@@ -49,7 +50,7 @@ from chaosblink.products.postgresql.parameters import (
     UNSUPPORTED,
     as_libpq_parameters,
 )
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql import callers_settings as _callers_settings
@@ -99,19 +100,19 @@ class PostgresqlEntry(Entry):
         "etcd": Setting("URLs without a login, as in https://etcd1:2379", _URLS),
         "repmgr_conf": Setting("a path, as in /etc/repmgr.conf", r"/[^\x00-\x1f]+"),
         CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
-        TLS: TLS_SETTING,
+        TLS_KEY: TLS_SETTING,
         **LIBPQ_SETTINGS,
     }
     usual_budget = 50
     counts_connections = True
     needs_account = True
     account = ("username", "password", "dbname")
-    optional_account = (CA, CRL, *ADMINISTRATOR_KEYS, *CLIENT_CERTIFICATE, *_API_ACCOUNT_KEYS)
+    optional_account = (CA_CERT_KEY, CRL, *ADMINISTRATOR_KEYS, *CLIENT_CERTIFICATE, *_API_ACCOUNT_KEYS)
     schemes: ClassVar = {"postgresql": 5432, "postgres": 5432}
     endpoint_may_be_a_list = True
 
     @classmethod
-    def from_url(cls, url: Url) -> Values:
+    def from_url(cls, url: Url) -> EntryValues:
         """Take libpq's defaults, and ignore options that do not decide where and how a client connects.
 
         The caller's variables and service file count where they protect the password.
@@ -137,10 +138,10 @@ class PostgresqlEntry(Entry):
         return {name: value for name, value in values.items() if value}
 
     @classmethod
-    def from_caller(cls, written: Mapping[str, Any]) -> Values:
+    def from_caller(cls, written: Mapping[str, Any]) -> EntryValues:
         """Protect a password from PGPASSWORD as psql would."""
         uses_pgpassword = written["account"].get("password") == "env:PGPASSWORD"
-        states_tls = bool(written.keys() & {TLS, "sslmode"})
+        states_tls = bool(written.keys() & {TLS_KEY, "sslmode"})
         if not uses_pgpassword or states_tls:
             return {}
         return _password_protections(_with_users_environment({}))
@@ -155,19 +156,19 @@ class PostgresqlEntry(Entry):
         return {CERTIFICATE_NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
 
     @classmethod
-    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+    def for_clients(cls, values: EntryValues, host: str) -> tuple[EntryValues, EntryValues]:
         """Return our clients' settings and secrets. They verify the servers if there is a CA."""
         values = _with_prismas_ca(values)
-        default_mode = "verify-ca" if CA in values else "prefer"
-        mode_of_tls_key = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, ""))
+        default_mode = "verify-ca" if CA_CERT_KEY in values else "prefer"
+        mode_of_tls_key = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS_KEY, ""))
         mode = mode_of_tls_key or values.get("sslmode", default_mode)
         settings, secrets = super().for_clients(with_system_ca(values, mode.startswith("verify")), host)
         return settings | {"tables": TABLE_PREFIX, "sslmode": mode}, secrets
 
 
-def _with_users_environment(own: Values) -> Values:
+def _with_users_environment(own: EntryValues) -> EntryValues:
     """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
-    has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS)
+    has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS_ENVIRONMENT)
     if "service" not in own and not has_variables:
         return own
     protections = _callers_settings.resolve_parameters(
@@ -178,29 +179,31 @@ def _with_users_environment(own: Values) -> Values:
     return {name: value for name, value in protections.items() if name not in unused} | own
 
 
-def _password_protections(parameters: Values) -> Values:
+def _password_protections(parameters: EntryValues) -> EntryValues:
     """Return the settings and files that protect a password; ValueError if our clients cannot follow one."""
     for name, demanding_values in UNSUPPORTED.items():
         if re.fullmatch(demanding_values, parameters.get(name, "")):
             step = "remove it from the URL, the service file and the PG* variables"
             raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
     protections = {
-        CA if name == "sslrootcert" else name: parameters[name] for name in SECURITY_PARAMETERS if parameters.get(name)
+        CA_CERT_KEY if name == "sslrootcert" else name: parameters[name]
+        for name in SECURITY_PARAMETERS
+        if parameters.get(name)
     }
     if protections.get("sslmode") not in TLS_MODES:
         protections.pop("sslmode", None)
-    elif CA not in protections and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
-        protections[CA] = usual
-    if protections.get(CA) == "system":  # libpq's word for the system's CAs, which is no file
-        del protections[CA]
+    elif CA_CERT_KEY not in protections and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
+        protections[CA_CERT_KEY] = usual
+    if protections.get(CA_CERT_KEY) == "system":  # libpq's word for the system's CAs, which is no file
+        del protections[CA_CERT_KEY]
     return protections
 
 
-def _with_prismas_ca(values: Values) -> Values:
+def _with_prismas_ca(values: EntryValues) -> EntryValues:
     """Take an `sslcert` without a key for the servers' CA, as Prisma does; libpq would refuse it."""
-    if values.keys() & {"sslkey", CA} or os.path.exists(os.path.expanduser(_USUAL_KEY)):  # noqa: PTH110, PTH111 - never raise
+    if values.keys() & {"sslkey", CA_CERT_KEY} or os.path.exists(os.path.expanduser(_USUAL_KEY)):  # noqa: PTH110, PTH111 - never raise
         return values
-    return {CA if name == "sslcert" else name: value for name, value in values.items()}
+    return {CA_CERT_KEY if name == "sslcert" else name: value for name, value in values.items()}
 
 
 class PoolerEntry(Entry):
@@ -257,7 +260,12 @@ INSTALLERS = (
         failover_wait_s=PATRONI_WAITS_S,
     ),
     Installer("pg_auto_failover", failover_wait_s=20, container_pattern="pg_autoctl"),
-    Installer("Bitnami's postgresql-ha", f"{NAME}=postgresql-ha,role!=witness", (INSTANCE, NAME), (COMPONENT, "role")),
+    Installer(
+        "Bitnami's postgresql-ha",
+        f"{NAME_LABEL}=postgresql-ha,role!=witness",
+        (INSTANCE_LABEL, NAME_LABEL),
+        (COMPONENT_LABEL, "role"),
+    ),
 )
 
 
@@ -270,7 +278,7 @@ class PostgresqlSigns(Signs):
     def members(self, servers: RunningServers) -> Members:
         return survey.compare_members(servers)
 
-    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, ProposedValue]:
         """Propose the user and the database for a container that shows its password but not these."""
         missing = [
             name
@@ -278,7 +286,9 @@ class PostgresqlSigns(Signs):
             if "password" in facts.account_keys and name not in facts.account_keys
         ]
         return {
-            name: Guess(facts.plain_values[name]) if name in facts.plain_values else Guess("postgres", "a guess")
+            name: ProposedValue(facts.plain_values[name])
+            if name in facts.plain_values
+            else ProposedValue("postgres", "a guess")
             for name in missing
         }
 
@@ -335,7 +345,7 @@ class PostgresqlAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it, and a pooler's wait."""
         if Cause.POOLER_BACKS_OFF in self.causes(failure):
-            yield Likely(
+            yield LikelyCause(
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
                 "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients.",
             )
@@ -346,14 +356,14 @@ class PostgresqlAdvice(Advice):
         cause = f"The likely cause is that commits wait for no standby: {name} is {settings.get(name)}."
         is_patronis = name == SYNC_STANDBY_NAMES and settings.get(MANAGED_BY) == PATRONI
         what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
-        yield Likely(
+        yield LikelyCause(
             cause, f"Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."
         )
 
 
 ADVICE = PostgresqlAdvice(
     {
-        "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT,
+        "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT_REMEDY,
         "database .* does not exist|no such database": "set dbname",
         "is delayed on purpose": "a round cannot wait for it, so leave it out of the entry and count it in `unlisted`",
         "no pg_hba.conf entry": "admit {clients} in pg_hba.conf, and reload PostgreSQL",

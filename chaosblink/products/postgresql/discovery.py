@@ -5,7 +5,7 @@ nodes, or the replication connections, which we follow from server to server. Th
 PostgreSQL that the user would otherwise write into a platform file; `keys` are further settings for it.
 
 The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py). A `Member` is a
-name, a host and a port. `CALLERS` is the user's environment.
+name, a host and a port. `CALLERS_ENVIRONMENT` is the user's environment.
 """
 
 from __future__ import annotations
@@ -22,18 +22,18 @@ import httpx
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from chaosblink.components import names, own_machine
+from chaosblink.components import dns_cache, own_machine
 from chaosblink.components.entry import Url
 from chaosblink.discovery.members import (
     Cluster,
     Member,
-    first_answer,
+    ask_hosts_in_turn,
     first_set_variable,
-    is_a_member,
-    located,
-    runs_here,
-    seen_from_here,
+    is_a_members_own_address,
+    program_answers_locally,
+    reachable_host,
     web_client,
+    with_reachable_hosts,
 )
 from chaosblink.instances import Instance, PlatformError, authority, one_line
 from chaosblink.products.postgresql import libpq
@@ -46,9 +46,11 @@ from chaosblink.products.postgresql.manager_defaults import (
 from chaosblink.products.postgresql.readings import read_only_transaction
 from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL, Postgresql
 from chaosblink.products.postgresql.survey import STANDBYS_QUERY
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
-_DEFAULT_PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
+_DEFAULT_PORT = (
+    int(CALLERS_ENVIRONMENT["PGPORT"]) if CALLERS_ENVIRONMENT.get("PGPORT", "").isdecimal() else Postgresql.port
+)
 SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _DEFAULT_PORT), "http": 80, "https": 443}
 _PATRONI_PROGRAM = r"patroni(\.py)?"
 _PATRONI_FILES = {
@@ -102,7 +104,7 @@ class _ServerReport:
 
     def reached(self, announced: str | None, port: int, name: str = "") -> Member:
         """Return a server that it has named, without a host if this machine cannot reach that."""
-        return Member(name, seen_from_here(announced, self.asked.host, self.is_here) if announced else "", port)
+        return Member(name, reachable_host(announced, self.asked.host, self.is_here) if announced else "", port)
 
     @property
     def own(self) -> Member:
@@ -151,12 +153,12 @@ def _cluster_from_connection_url(url: Url) -> Cluster:
         keys = {}
     if report.has_patroni:
         keys = _with_etcd_keys(keys)
-    is_list_or_proxy = len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found)
+    is_list_or_proxy = len(url.hosts) > 1 or not is_a_members_own_address(*url.hosts[0], found)
     if is_list_or_proxy:  # then it is the address that applications use
         keys["service"] = [authority(*each) for each in url.hosts]
     elif login.checks_names:  # its certificate has the name that the user typed
         found = [
-            member._replace(host=report.asked.host) if is_a_member(*url.hosts[0], [member]) else member
+            member._replace(host=report.asked.host) if is_a_members_own_address(*url.hosts[0], [member]) else member
             for member in found
         ]
     return login.cluster(report.cluster if report.has_patroni else "", found, keys)
@@ -203,7 +205,7 @@ def _ask_first_server(login: LibpqLogin, url: Url) -> _ServerReport:
             raise
 
     try:
-        return first_answer(url, "PostgreSQL", ask)
+        return ask_hosts_in_turn(url, "PostgreSQL", ask)
     except ConnectionError as error:
         raise PlatformError(f"{error}; {step}") from None
 
@@ -214,7 +216,9 @@ def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
         report = _ServerReport(at, [], [], _system_identifier(link), *link.execute(_ABOUT_ITSELF).fetchall()[0])
         server_end = (report.host or "", report.port)
         client_end = (report.client or "", report.client_port or 0)
-        is_here = own_machine.has_connection(server_end, client_end) or runs_here("postgres|postmaster", at)
+        is_here = own_machine.has_connection(server_end, client_end) or program_answers_locally(
+            "postgres|postmaster", at
+        )
         report = replace(report, is_here=is_here)
         with suppress(*libpq.QUERY_REFUSALS):
             report.standbys.extend(
@@ -226,7 +230,7 @@ def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
 
 def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
     """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use."""
-    files = {key: CALLERS.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
+    files = {key: CALLERS_ENVIRONMENT.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
     logins = {
         key: first_set_variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")
     }
@@ -236,7 +240,9 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
         api = f"{url.scheme}://{authority(host, port)}"
         page = client.get(f"{api}/cluster")
         if page.status_code == 401 and may_log_in and all(logins.values()):
-            page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
+            page = client.get(
+                page.url, auth=(CALLERS_ENVIRONMENT[logins["USERNAME"]], CALLERS_ENVIRONMENT[logins["PASSWORD"]])
+            )
             account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
             if page.status_code == 401:
                 raise _LoginRefused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
@@ -244,18 +250,18 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         listed = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
         asked = Member("", host, port)
-        is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, listed)
-        found = located(map(_patroni_member, listed), asked, is_here)
+        is_here = program_answers_locally(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, listed)
+        found = with_reachable_hosts(map(_patroni_member, listed), asked, is_here)
         return _PatroniCluster(page.json().get("scope", ""), found, {"patroni_api": api, "account": account})
 
     with web_client(url.scheme, *files.values()) as client:
-        return first_answer(url, PATRONI, ask)
+        return ask_hosts_in_turn(url, PATRONI, ask)
 
 
 def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[dict[str, Any]]) -> bool:
     """Return whether a request has reached, through a proxy, a member on this machine. Its start time tells."""
     apis = [httpx.URL(each["api_url"]) for each in known if each.get("api_url")]
-    if local := [api for api in apis if runs_here(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
+    if local := [api for api in apis if program_answers_locally(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
         with suppress(httpx.HTTPError, LookupError, ValueError):
             started = client.get(request.url.join("/patroni"), headers=request.headers).json()["postmaster_start_time"]
             return any(client.get(api).json().get("postmaster_start_time") == started for api in local)
@@ -265,9 +271,11 @@ def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[di
 def _with_etcd_keys(keys: dict[str, Any]) -> dict[str, Any]:
     """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
     account = {
-        key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if first_set_variable(name)
+        key: f"file:{Path(CALLERS_ENVIRONMENT[name]).absolute()}"
+        for key, name in _ETCD_FILES.items()
+        if first_set_variable(name)
     }
-    place = {"etcd": CALLERS[name]} if (name := first_set_variable("ETCDCTL_ENDPOINTS")) else {}
+    place = {"etcd": CALLERS_ENVIRONMENT[name]} if (name := first_set_variable("ETCDCTL_ENDPOINTS")) else {}
     if place and first_set_variable("ETCDCTL_USER") and first_set_variable("ETCDCTL_PASSWORD"):
         account |= {"etcd_username": "env:ETCDCTL_USER", "etcd_password": "env:ETCDCTL_PASSWORD"}
     if "@" in place.get("etcd", ""):
@@ -290,7 +298,7 @@ def _members_from_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[lis
         return None
     for scheme in ("https",) if login.checks_names else ("http", "https"):
         # A certificate probably has the name that the user typed, so try that first if it is this server's.
-        by_name = scheme == "https" and report.own.host in names.addresses(report.asked.host)
+        by_name = scheme == "https" and report.own.host in dns_cache.addresses(report.asked.host)
         hosts = [report.asked.host, report.own.host] if by_name else [report.own.host]
         for host in dict.fromkeys(hosts):
             try:

@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 
-from chaosblink.components.questions import PATIENCE_S
+from chaosblink.components.questions import REPLY_TIMEOUT_S
 from chaosblink.components.tls import matching_name
 from chaosblink.system.state import write_private
 
@@ -52,7 +52,7 @@ def _handshake(ca_file: str, host: str, port: int) -> Iterator[ssl.SSLSocket]:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False  # libpq checks the name
     context.load_verify_locations(ca_file)
-    with socket.create_connection((host, port), PATIENCE_S) as plain:
+    with socket.create_connection((host, port), REPLY_TIMEOUT_S) as plain:
         plain.sendall(SSL_REQUEST)
         plain.recv(1)  # the server's yes or no; after a no, the handshake fails
         with context.wrap_socket(plain, server_hostname=host) as secured:

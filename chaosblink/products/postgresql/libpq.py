@@ -24,8 +24,8 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components import names, passwords
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.components import dns_cache, passwords
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, TRUSTED_CA_VARIABLE
 from chaosblink.instances import HOST_LIST_SETTING, Service, split_hosts
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED, split_by_host
@@ -63,8 +63,8 @@ def platform_tls_parameters() -> dict[str, str]:
 
     Without TLS, libpq does not read `~/.postgresql`.
     """
-    ca_file = os.environ.get(TRUSTED_CA)
-    mode = "verify-ca" if BY_ADDRESS in os.environ else "verify-full"
+    ca_file = os.environ.get(TRUSTED_CA_VARIABLE)
+    mode = "verify-ca" if BY_ADDRESS_VARIABLE in os.environ else "verify-full"
     secured = {"sslmode": mode, "sslrootcert": ca_file} if ca_file else {"sslmode": "disable"}
     return {**secured, "gssencmode": "disable"}
 
@@ -120,13 +120,15 @@ def service_parameters(service: Service, address: str, port: int) -> dict[str, s
 def with_resolved_hosts(options: dict[str, Any]) -> dict[str, Any]:
     """Add the latest addresses of the hosts' names, so that psycopg asks no name server."""
     hosts = str(options.get("host", "")).split(",")
-    if "hostaddr" in options or all(not host or host.startswith("/") or names.is_address(host) for host in hosts):
+    if "hostaddr" in options or all(
+        not host or host.startswith("/") or dns_cache.is_ip_address(host) for host in hosts
+    ):
         return options
     ports = str(options.get("port", "")).split(",")
     if len(ports) == 1:
         ports *= len(hosts)
     found = [
-        (host, address, port) for host, port in zip(hosts, ports, strict=True) for address in names.addresses(host)
+        (host, address, port) for host, port in zip(hosts, ports, strict=True) for address in dns_cache.addresses(host)
     ]
     if not found:
         raise psycopg.OperationalError(f"{options['host']} has no address")
@@ -200,7 +202,7 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
 
     def attempt() -> psycopg.Connection[Any]:
         with (
-            passwords.login(*account, address, psycopg.OperationalError),
+            passwords.guard_login(*account, address, psycopg.OperationalError),
             pg_variables_hidden(),
             translate_login_refusal(options),
         ):
@@ -245,7 +247,7 @@ def _final_parameters(options: dict[str, Any], permitted: Sequence[str]) -> dict
 def _learn_certificate_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
     """Note which permitted name the server at an address has, and return whether it has one. libpq checks only one."""
     host, port = str(options.get("host")), str(options.get("port"))
-    if not (permitted and names.is_address(host) and port.isdecimal()):
+    if not (permitted and dns_cache.is_ip_address(host) and port.isdecimal()):
         return False
     _name_in_certificate[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
     return bool(_name_in_certificate[host, port])

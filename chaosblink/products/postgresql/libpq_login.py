@@ -15,13 +15,9 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components.entry import CA, Url
-from chaosblink.components.tls import BUNDLES
-from chaosblink.discovery.members import (
-    Cluster,
-    Member,
-    machines,
-)
+from chaosblink.components.entry import CA_CERT_KEY, Url
+from chaosblink.components.tls import SYSTEM_CA_BUNDLES
+from chaosblink.discovery.members import Cluster, Member, server_list_for_file
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import callers_settings, libpq
 from chaosblink.products.postgresql.description import PostgresqlEntry
@@ -33,7 +29,7 @@ from chaosblink.products.postgresql.parameters import (
     as_libpq_parameters,
 )
 from chaosblink.products.postgresql.readings import BEGIN_READ_ONLY
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 
 class LibpqLogin:
@@ -55,16 +51,16 @@ class LibpqLogin:
         self.password = self._values.pop("password", "") or resolved.get("password", "")
         self._passfile = resolved.get("passfile")
         self._typed_hosts = [host for host, _ in url.hosts]
-        self._mode = self._values.get("sslmode", "verify-ca" if CA in self._values else "prefer")
+        self._mode = self._values.get("sslmode", "verify-ca" if CA_CERT_KEY in self._values else "prefer")
         self.checks_names = self._mode == "verify-full"
-        if self._mode.startswith("verify") and CA not in self._values:
-            self._values[CA] = self._default_ca_file()
+        if self._mode.startswith("verify") and CA_CERT_KEY not in self._values:
+            self._values[CA_CERT_KEY] = self._default_ca_file()
 
     def _default_ca_file(self) -> str:
         """Return the user's SSL_CERT_FILE, or else the system's bundle of public CAs."""
         # Anybody can get a certificate from a public CA, so those count only together with the name.
-        public_bundles = BUNDLES if self.checks_names else ()
-        for file in (CALLERS.get("SSL_CERT_FILE", ""), *public_bundles):
+        public_bundles = SYSTEM_CA_BUNDLES if self.checks_names else ()
+        for file in (CALLERS_ENVIRONMENT.get("SSL_CERT_FILE", ""), *public_bundles):
             if Path(file).is_file():
                 return file
         raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
@@ -76,7 +72,7 @@ class LibpqLogin:
         options = libpq.connection_parameters(
             host, port, values["username"], database or values["dbname"], self.password
         )
-        options |= libpq.tls_parameters(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
+        options |= libpq.tls_parameters(self._mode, values.get(CA_CERT_KEY, "")) | {"passfile": self._passfile}
         options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
         # We reach a discovered server by its address. Its certificate may have any name that the user has typed.
         permitted_names = [] if host in self._typed_hosts else self._typed_hosts
@@ -91,5 +87,5 @@ class LibpqLogin:
         settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
         files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
         account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
-        entry = {**machines(found), **settings, **more, "account": account | more.get("account", {})}
+        entry = {**server_list_for_file(found), **settings, **more, "account": account | more.get("account", {})}
         return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})

@@ -8,11 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from chaosblink.components.entry import (
-    Setting,
-    Values,
-    refuse_unknown_security,
-)
+from chaosblink.components.entry import EntryValues, Setting, refuse_unknown_security
 
 CLIENT_CERTIFICATE = ("sslcert", "sslkey")
 SSLMODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
@@ -73,7 +69,7 @@ OTHER_DRIVERS = {
 """Options in the URLs of JDBC, asyncpg, node-postgres and newer libpq, and the settings that they stand for."""
 
 
-def as_libpq_parameters(options: Mapping[str, str]) -> Values:
+def as_libpq_parameters(options: Mapping[str, str]) -> EntryValues:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
     native = {}
     translated = {}  # by the other driver's option and its value

@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Self
 
 import psycopg
 
-from chaosblink.clients.spec import Route, Spec, secret
+from chaosblink.clients.spec import Route, Spec, read_secret_file
 from chaosblink.instances import HOST_LIST_SETTING, Instance
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql import libpq
@@ -49,7 +49,7 @@ class PostgresqlRoute(Route):
 
     def credentials(self) -> tuple[str, str]:
         """Return the current user and password, read in the same order as in `current_account`."""
-        password = secret(self.password_file)
+        password = read_secret_file(self.password_file)
         return rotation.current_user(self.password_file) or self.user, password
 
     def own(self, address: str, port: int) -> dict[str, str]:

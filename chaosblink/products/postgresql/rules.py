@@ -12,7 +12,7 @@ import re
 import socket
 from contextlib import suppress
 
-from chaosblink.components.certificate_rule import Presented, certificate_rule, presented
+from chaosblink.components.certificate_rule import ServerCertificate, certificate_rule, fetch_certificate
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
@@ -312,9 +312,9 @@ def _begins_tls(link: socket.socket) -> bool:
     return link.recv(1) == b"S"
 
 
-def _read_certificate(servers: Postgresql, server: Instance) -> Presented | None:
+def _read_certificate(servers: Postgresql, server: Instance) -> ServerCertificate | None:
     """Return the certificate only if clients verify it; without a CA, they accept an expired one."""
-    return presented(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
+    return fetch_certificate(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
 
 
 _certificate = certificate_rule("postgresql", _KILL, _read_certificate, f"run {RELOAD_COMMAND}")

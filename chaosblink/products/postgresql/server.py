@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
-from chaosblink.components.server import Bound, Findings, Library, Server
+from chaosblink.components.questions import REPLY_TIMEOUT_S, Answer, Ask, Known, Link, Position, Question
+from chaosblink.components.server import Bound, Library, RedundancyFindings, Server
 from chaosblink.components.signs import Signs
-from chaosblink.components.waits import Wait
+from chaosblink.components.waits import FailoverWait
 from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import HOST_LIST_SETTING, MANAGED_ENDPOINT, Instance, PlatformError, one_line, server_name_at
 from chaosblink.products.postgresql.description import ADVICE, SIGNS, SYNC_STANDBY_NAMES, PoolerEntry, PostgresqlEntry
@@ -188,7 +188,7 @@ class Postgresql(Server):
         self._awaited = silent[0] if len(silent) == len(primaries) == 1 else ""
         return answers
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """Return what is wrong with the standbys; `led` maps the primary to them.
 
         With an administrator, also ask each standby whether it streams and replays.
@@ -200,16 +200,16 @@ class Postgresql(Server):
         found = self._synchronous(primary, standbys) if is_synchronous else super().replication(led)
         if found.troubles:
             return found
-        return Findings(list(filter(None, map(self._trouble, standbys))), found.summary)
+        return RedundancyFindings(list(filter(None, map(self._trouble, standbys))), found.summary)
 
-    def _synchronous(self, primary: Instance, standbys: list[Instance]) -> Findings:
+    def _synchronous(self, primary: Instance, standbys: list[Instance]) -> RedundancyFindings:
         """Check that every standby streams through a slot and counts for synchronous commits."""
         try:
             with self.administrator(primary) as connection:
                 senders = connection.execute(_SENDERS_QUERY).fetchall()
                 named = _query_value(connection, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
-            return Findings([f"{primary.name}: {_on_one_line(error)}"])
+            return RedundancyFindings([f"{primary.name}: {_on_one_line(error)}"])
         # Match a standby by its application name, or else by its address.
         by_address = {server_name_at(standbys, address): state for _, address, *state in senders if address}
         by_name = {name: state for name, _, *state in senders}
@@ -219,7 +219,7 @@ class Postgresql(Server):
         ]
         if named in ("", "*"):
             troubles.append("synchronous_standby_names does not name the standbys")
-        return Findings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")
+        return RedundancyFindings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")
 
     def _why_behind(self, follower: Instance) -> str:
         with suppress(psycopg.Error), self.client(follower) as connection:
@@ -271,14 +271,14 @@ class Postgresql(Server):
             {**live, "promotion_ms": PROMOTION_MS},
         )
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return how long Patroni or repmgr, and PgPool, are configured to wait in a failover."""
         from chaosblink.products.postgresql import waits  # imports client libraries
 
         connect = self.administrator if self.has_administrator else self.client
         return waits.read_manager_waits(self.target, connect) + self._waits_of_service()
 
-    def _waits_of_service(self) -> list[Wait]:
+    def _waits_of_service(self) -> list[FailoverWait]:
         from chaosblink.products.postgresql import waits
 
         return waits.read_pgpool_waits(self.client)
@@ -320,7 +320,7 @@ class Postgresql(Server):
         if not instance and self.service.has(HOST_LIST_SETTING):  # a list of hosts, in which libpq finds the primary
             address = (self.service.address, self.service.port)
         parameters = libpq.connection_parameters(*address, *account) | libpq.service_parameters(self.service, *address)
-        options = f"{parameters.pop('options', '')} -c statement_timeout={int(PATIENCE_S * 1000)}"
+        options = f"{parameters.pop('options', '')} -c statement_timeout={int(REPLY_TIMEOUT_S * 1000)}"
         return libpq.connect(**parameters, options=options.strip())
 
 

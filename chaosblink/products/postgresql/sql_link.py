@@ -12,7 +12,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components import names
+from chaosblink.components import dns_cache
 from chaosblink.components.questions import Known, Link
 from chaosblink.instances import Instance, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
@@ -34,8 +34,8 @@ _MAX_ABANDONED_QUERIES = 3
 
 def _has_moved(info: psycopg.ConnectionInfo) -> bool:
     """Return whether the name that a connection was made to now has another address."""
-    by_name = info.hostaddr and not names.is_address(info.host)
-    return bool(by_name) and info.hostaddr not in names.addresses(info.host)
+    by_name = info.hostaddr and not dns_cache.is_ip_address(info.host)
+    return bool(by_name) and info.hostaddr not in dns_cache.addresses(info.host)
 
 
 class SqlLink(Link):
@@ -45,7 +45,7 @@ class SqlLink(Link):
         """`fallback` replaces the query if the server refuses one of its functions."""
         self._query = query
         self._fallback = fallback
-        names.prepare(
+        dns_cache.preload(
             *(host for host, _ in split_hosts(instance.address))
         )  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
@@ -62,7 +62,7 @@ class SqlLink(Link):
 
     async def reply(self) -> list[dict[str, Any]]:
         """Run the query and return its rows; psycopg.Error when there is no answer."""
-        is_named = not names.is_address(self._parameters["host"])
+        is_named = not dns_cache.is_ip_address(self._parameters["host"])
         if is_named and self._link and not self._link.closed and _has_moved(self._link.info):
             await self.close()
         if self._link is None or self._link.closed:

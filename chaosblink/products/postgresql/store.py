@@ -20,10 +20,10 @@ import psycopg
 from chaosblink.clients import budget
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Settings, Store, Write
+from chaosblink.clients.stores.store import Concern, LockedOut, RunRequirements, Settings, Store, Write
 from chaosblink.components import asking
-from chaosblink.components.questions import PATIENCE_S
-from chaosblink.components.server import CATCHES_UP_S
+from chaosblink.components.questions import REPLY_TIMEOUT_S
+from chaosblink.components.server import MAX_FOLLOWER_LAG_S
 from chaosblink.instances import Instance, PlatformError, authority, one_line, split_hosts
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import server as postgresql
@@ -123,16 +123,16 @@ class Postgresql(Store):
         service = Instance("", self.name, 0, self._route.address, self._route.port, "")
         known = self.spec.known
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
-        [serving] = asking.reply_or_raise(question, service, known, PATIENCE_S)
+        [serving] = asking.reply_or_raise(question, service, known, REPLY_TIMEOUT_S)
         for listed in self.servers:
-            identity = asking.answer(self.server, listed, known, PATIENCE_S).identity
+            identity = asking.ask_for_role(self.server, listed, known, REPLY_TIMEOUT_S).identity
             same_address = listed.is_at(serving["address"] or "") and serving["port"] in (listed.port, listed.own_port)
             if identity == serving["identity"] or (same_address and not identity):
                 return None
         if serving["standby"]:
             return None
         # A server's identity is its start time, so a listed server that has just restarted would look unlisted.
-        has_restarted = [serving] != asking.reply_or_raise(question, service, known, PATIENCE_S)
+        has_restarted = [serving] != asking.reply_or_raise(question, service, known, REPLY_TIMEOUT_S)
         if has_restarted:
             return None
         name = authority(serving["address"], serving["port"]) if serving["address"] else serving["identity"]
@@ -157,9 +157,11 @@ class Postgresql(Store):
         replication = "asynchronous" if postgresql.setting_that_skips_standbys(values) else "synchronous"
         return {"replication": replication} | {name: value or "empty" for name, value in values.items()}
 
-    def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
+    def concerns(self, leader: Instance, demand: RunRequirements) -> Iterable[Concern]:
         """Return what speaks against a run on these servers."""
-        return postgresql_check.concerns(self._route, leader, self.servers, demand, budget.of(self.spec, self.name))
+        return postgresql_check.concerns(
+            self._route, leader, self.servers, demand, budget.connections_allowed(self.spec, self.name)
+        )
 
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""
@@ -184,7 +186,7 @@ class Postgresql(Store):
         place = authority(host.address, host.port)
         if not self._ask(host, exists)[0]:
             try:
-                until(lambda: self._ask(host, exists)[0], CATCHES_UP_S, "the table arrives", 0.2)
+                until(lambda: self._ask(host, exists)[0], MAX_FOLLOWER_LAG_S, "the table arrives", 0.2)
             except Timeout:
                 raise PlatformError(f"{place} in the service leads to none of the servers; correct it") from None
 

@@ -17,7 +17,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Members, ProposedValue, RunningServers, Told
 from chaosblink.products.postgresql.manager_defaults import PATRONI_WAITS_S, REPMGR_DEFAULTS
 
 Connection = psycopg.Connection[Any]
@@ -59,7 +59,9 @@ def ask_port(door: Door) -> Told | None:
             refusal = Told("postgresql", lacks={"password": NO_PASSWORD})
             continue
         with link, suppress(psycopg.Error):
-            report = replace(_ask_server(link, door), settings={"username": Guess(username), "dbname": Guess(dbname)})
+            report = replace(
+                _ask_server(link, door), settings={"username": ProposedValue(username), "dbname": ProposedValue(dbname)}
+            )
             if source:
                 return replace(report, account={"password": source})
             return replace(report, lacks={"password": ANY_PASSWORD})

@@ -25,12 +25,12 @@ from pathlib import Path
 import psycopg
 from psycopg.sql import SQL
 
-from chaosblink.clients.address_book import follow, update_instances
+from chaosblink.clients.address_book import follow_address_book, update_instances
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.libpq import QUERY_REFUSALS, Connection, connect_async
 from chaosblink.products.postgresql.route import PostgresqlRoute
-from chaosblink.system.child_process import take_precedence
+from chaosblink.system.child_process import raise_priority
 
 WAITING_LIMIT = 45
 """The most writes of ours that may wait on one server. Our clients have at most 36 under way at a time."""
@@ -144,7 +144,7 @@ def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
         keep = {2, pipe, alive}  # 2 is stderr
         for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - keep:
             os.dup2(nothing, number)
-        take_precedence()  # raises this process's priority
+        raise_priority()  # raises this process's priority
         asyncio.run(_SweeperProcess(spec, name).run(pipe))
     except Exception:
         traceback.print_exc(file=sys.stderr)
@@ -166,7 +166,9 @@ class _SweeperProcess:
     async def run(self, pipe: int) -> None:
         """Sweep whenever the client writes to the pipe, and a last time when the client ends and so closes it."""
         # Servers may get new addresses during the run, and the engine publishes those in an address book.
-        following = asyncio.create_task(follow(self._spec.book, partial(update_instances, self._spec.instances)))
+        following = asyncio.create_task(
+            follow_address_book(self._spec.book, partial(update_instances, self._spec.instances))
+        )
         reader = asyncio.StreamReader()
         loop = asyncio.get_running_loop()
         await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), os.fdopen(pipe, "rb"))
@@ -181,14 +183,14 @@ class _SweeperProcess:
         following.cancel()
 
     def _sweep_every_server(self) -> None:
-        for server in self._spec.of("postgresql"):
+        for server in self._spec.instances_of("postgresql"):
             self._due.add(server)
             if server not in self._tasks or self._tasks[server].done():
                 self._tasks[server] = asyncio.create_task(self._tend(server))
 
     async def _tend(self, server: Instance) -> None:
         """Sweep a server until it is quiet, no longer runs, or is no longer part of the platform."""
-        while server in self._due and server in self._spec.of("postgresql"):
+        while server in self._due and server in self._spec.instances_of("postgresql"):
             try:
                 await self._sweep(server)
             except OSError:  # the password's file was removed with the platform

@@ -1,12 +1,12 @@
 """Computes from the live settings of Patroni, repmgr and PgPool how long each of them waits in a failover.
 
-The report uses these `Wait`s to explain an outage, and to name the setting that would shorten it. `read_manager_waits`
-and `read_pgpool_waits` read the settings from servers. `patroni_waits`, `repmgr_waits` and `pgpool_waits` do the sums.
-A setting that cannot be read gives no wait, and that part of an outage stays unexplained.
+The report uses these `FailoverWait`s to explain an outage, and to name the setting that would shorten it.
+`read_manager_waits` and `read_pgpool_waits` read the settings from servers. `patroni_waits`, `repmgr_waits` and
+`pgpool_waits` do the sums. A setting that cannot be read gives no wait, and that part of an outage stays unexplained.
 
-A `Wait` lasts from `least_ms` to `most_ms`, and `work_ms` allows for the work after it. `says` is the report's sentence
-about it, `settings` would shorten it, and `limit` is advice on changing them. `after` restricts it to one kind of
-failure.
+A `FailoverWait` lasts from `least_ms` to `most_ms`, and `work_ms` allows for the work after it. `says` is the report's
+sentence about it, `settings` would shorten it, and `limit` is advice on changing them. `after` restricts it to one kind
+of failure.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 
 from chaosblink.components.rules import NotChecked
-from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
+from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, STAGE_OVERHEAD_MS, FailoverWait
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql import server_files
 from chaosblink.products.postgresql.apis import Address, PatroniReader, configured_addresses
@@ -53,7 +53,7 @@ _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|re
 """PgPool's settings for one server end in its number, and override the general ones."""
 
 
-def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]) -> list[Wait]:
+def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]) -> list[FailoverWait]:
     """Return the waits of Patroni or repmgr as the first standby has them, because the standbys decide."""
     for server in target.instances("postgresql"):
         with suppress(psycopg.Error), connect(server) as link:
@@ -72,7 +72,7 @@ def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]
     return []
 
 
-def read_pgpool_waits(connect: Callable[[], Connection]) -> list[Wait]:
+def read_pgpool_waits(connect: Callable[[], Connection]) -> list[FailoverWait]:
     """Return PgPool's wait if the clients' address is a PgPool. Any other server refuses the command."""
     with suppress(psycopg.Error, LookupError, ValueError), connect() as link:
         rows = link.execute("PGPOOL SHOW ALL").fetchall()
@@ -104,7 +104,7 @@ def _kill_spares_patroni(target: Any) -> bool:
     return all(_OWN_PID_FILE.search(file) for file in pid_files)
 
 
-def patroni_waits(configuration: str, spared: bool = False) -> Iterator[Wait]:
+def patroni_waits(configuration: str, spared: bool = False) -> Iterator[FailoverWait]:
     """Yield the waits until the leader's key is free, from Patroni's configuration as JSON.
 
     1. If Patroni dies or is cut off, its key expires after `ttl`.
@@ -123,17 +123,17 @@ def patroni_waits(configuration: str, spared: bool = False) -> Iterator[Wait]:
             yield _until_restarts_end(seconds["primary_start_timeout"], seconds["loop_wait"])
 
 
-def _until_key_expires(ttl: float, loop_wait: float, retry_timeout: float) -> Iterator[Wait]:
+def _until_key_expires(ttl: float, loop_wait: float, retry_timeout: float) -> Iterator[FailoverWait]:
     """Yield the wait for the key to expire, and name `ttl` only if it can be lowered."""
 
-    def expiry(seconds: float, limit: str, settings: tuple[str, ...] = ()) -> Wait:
-        return Wait(
-            LEADER,
+    def expiry(seconds: float, limit: str, settings: tuple[str, ...] = ()) -> FailoverWait:
+        return FailoverWait(
+            LEADER_STAGE,
             least_ms=1000 * (seconds - 2 * loop_wait - 1),  # with etcd 3, it may have been renewed two loops ago
             most_ms=1000 * seconds,
             says=f"Patroni waits up to {seconds:g} s for its leader",
             settings=settings,
-            work_ms=WORK_MS + PEER_TIMEOUT_MS,
+            work_ms=STAGE_OVERHEAD_MS + PEER_TIMEOUT_MS,
             only_if_sudden=True,
             limit=limit,
         )
@@ -148,10 +148,10 @@ def _until_key_expires(ttl: float, loop_wait: float, retry_timeout: float) -> It
         yield expiry(ttl, f"Current versions raise that to {_MIN_TTL_S} s")
 
 
-def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
+def _until_restarts_end(start_timeout: float, loop_wait: float) -> FailoverWait:
     """Return the wait until Patroni stops trying to restart PostgreSQL. A timeout of 0 cannot be lowered."""
-    return Wait(
-        LEADER,
+    return FailoverWait(
+        LEADER_STAGE,
         least_ms=1000 * start_timeout,
         most_ms=1000 * (start_timeout + 2 * loop_wait),
         says=f"Patroni outlived PostgreSQL, and tries for up to {start_timeout:g} s to start it again",
@@ -161,15 +161,15 @@ def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
     )
 
 
-def repmgr_waits(settings: Mapping[str, str]) -> Iterator[Wait]:
+def repmgr_waits(settings: Mapping[str, str]) -> Iterator[FailoverWait]:
     """Yield the wait for a primary that refuses connections, from the settings of a repmgr.conf."""
     if settings.get("failover") != "automatic":
         return
     live = REPMGR_DEFAULTS | {name: int(value) for name, value in settings.items() if value.isdecimal()}
     attempts, apart_s = live["reconnect_attempts"], live["reconnect_interval"]
     pauses_ms = 1000 * apart_s * max(attempts - 1, 0)  # repmgrd does not pause after its last attempt
-    yield Wait(
-        LEADER,
+    yield FailoverWait(
+        LEADER_STAGE,
         least_ms=pauses_ms,
         most_ms=pauses_ms + 1000 * live["monitor_interval_secs"],
         says=f"repmgr tries to reach the primary {attempts} times, {apart_s} s apart",
@@ -178,11 +178,11 @@ def repmgr_waits(settings: Mapping[str, str]) -> Iterator[Wait]:
     )
 
 
-def pgpool_waits(shown: Mapping[str, str]) -> Iterator[Wait]:
+def pgpool_waits(shown: Mapping[str, str]) -> Iterator[FailoverWait]:
     """Yield the wait until a health check gives up on the old primary, from the settings that PgPool shows."""
-    period_s = scalars.whole_duration(shown["health_check_period"])
-    retries = scalars.whole_duration(shown["health_check_max_retries"])
-    apart_s = scalars.whole_duration(shown["health_check_retry_delay"])
+    period_s = scalars.parse_whole_duration(shown["health_check_period"])
+    retries = scalars.parse_whole_duration(shown["health_check_max_retries"])
+    apart_s = scalars.parse_whole_duration(shown["health_check_retry_delay"])
     if _checks_differ_by_backend(shown) or not period_s:
         return
     if shown.get("failover_on_backend_error") in ("on", "1"):
@@ -191,14 +191,14 @@ def pgpool_waits(shown: Mapping[str, str]) -> Iterator[Wait]:
     if retries and apart_s:
         says += f" and retries {retries} times, {apart_s} s apart"
         settings += ["health_check_max_retries", "health_check_retry_delay"]
-    yield Wait(
-        PROXY,
+    yield FailoverWait(
+        PROXY_STAGE,
         # A check rarely falls into the first twentieth of its period, so another cause is likelier there.
         least_ms=1000 * (retries * apart_s + period_s / 20),
         most_ms=1000 * (retries * apart_s + period_s),
         says=says,
         settings=tuple(settings),
-        work_ms=2 * WORK_MS,  # PgPool then searches for the new primary and restarts its processes
+        work_ms=2 * STAGE_OVERHEAD_MS,  # PgPool then searches for the new primary and restarts its processes
         from_fault=True,
         proxy="PgPool",
         limit="Keep the period above 0, which turns the checks off, and reload PgPool",

@@ -24,11 +24,11 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients import budget, quotes
-from chaosblink.clients.connections import Attempt, Pool, Refused, judge, turns
-from chaosblink.clients.prober import RETRY_AFTER_S
-from chaosblink.clients.search import Search
-from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.components import names
+from chaosblink.clients.connections import Attempt, Pool, Refused, judge, rotate_addresses
+from chaosblink.clients.prober import RECONNECT_AFTER_S
+from chaosblink.clients.search import HostSearch
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
+from chaosblink.components import dns_cache
 from chaosblink.history import PATIENT_DIRECT, Outcome, Transfer, append_records, client_kind_of
 from chaosblink.instances import MANAGED_ENDPOINT, Service, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
@@ -156,7 +156,7 @@ def parameters_with_password_file(
     address: str, port: int, user: str, database: str, password_file: str
 ) -> dict[str, Any]:
     """Return connection parameters with the password from a file; OSError when it cannot be read."""
-    return connection_parameters(address, port, user, database, secret(password_file))
+    return connection_parameters(address, port, user, database, read_secret_file(password_file))
 
 
 def is_closed_by_server(connection: Connection) -> bool:
@@ -188,18 +188,18 @@ class PostgresqlPath:
         self._sql = route.sql
         self._sweeper = sweeper or own_sweeper()
         self._patient = path.patient
-        self._hosts = turns(route.address)
+        self._hosts = rotate_addresses(route.address)
         """Yields the hosts in a rotating order, so that connections spread over several poolers."""
         places = split_hosts(route.address, route.port)
-        self._search = Search(places)
+        self._search = HostSearch(places)
         """Orders the hosts if they are a list of servers, among which we must find the primary."""
-        names.prepare(*(host for host, _ in places))  # resolves the names ahead of the first write
+        dns_cache.preload(*(host for host, _ in places))  # resolves the names ahead of the first write
         if route.sslmode and route.ca_file:
             # Only the CA that the first host needs, because libpq rereads the file for each connection.
             self._options["sslrootcert"] = file_with_needed_ca(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
         self._kept: Pool[Connection] = Pool(self._connect, path.connections, RECONNECT_APART_S)
-        limit_for_writers = budget.of(spec, "postgresql") - budget.FIXED
+        limit_for_writers = budget.connections_allowed(spec, "postgresql") - budget.RESERVED_CONNECTIONS
         self._budgets = Budgets(group=spec.folder, limit=limit_for_writers)
         self._transfer_at = inf
         """When the next transfer is due; never, until `open` has created the accounts."""
@@ -236,7 +236,7 @@ class PostgresqlPath:
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
-        attempt.said = quotes.safe(_server_message(error), [self._options.get("password", "")])
+        attempt.said = quotes.without_secrets(_server_message(error), [self._options.get("password", "")])
         if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.are_spent:
             return "fail", "deadline-behind-unanswered-writes"
         return judge(error, attempt, proves_no_write(error), short_reason(error))
@@ -346,7 +346,7 @@ class PatientPostgresql(PostgresqlPath):
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)
-        self._kept = Pool(self._connect, path.connections, RETRY_AFTER_S, full=True)
+        self._kept = Pool(self._connect, path.connections, RECONNECT_AFTER_S, full=True)
         self._direct = client_kind_of(path.path) == PATIENT_DIRECT
         # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
@@ -357,7 +357,7 @@ class PatientPostgresql(PostgresqlPath):
     async def _connect(self) -> Connection:
         if not self._direct:
             return await super()._connect()
-        servers = self._spec.of("postgresql")
+        servers = self._spec.instances_of("postgresql")
         hosts = {
             "host": ",".join(server.address for server in servers),
             "port": ",".join(str(server.port) for server in servers),

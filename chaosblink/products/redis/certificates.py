@@ -15,33 +15,39 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED, matching_name
+from chaosblink.components.tls import (
+    BY_ADDRESS_VARIABLE,
+    CLIENT_CERT_VARIABLE,
+    TRUSTED_CA_VARIABLE,
+    UNVERIFIED_VARIABLE,
+    matching_name,
+)
 from chaosblink.products.redis.description import CERTIFICATE_NAMES_VARIABLE
 
 
 def tls_options() -> dict[str, Any]:
     """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
-    ca_file = os.environ.get(TRUSTED_CA)
-    by_name = BY_ADDRESS not in os.environ
+    ca_file = os.environ.get(TRUSTED_CA_VARIABLE)
+    by_name = BY_ADDRESS_VARIABLE not in os.environ
     if not ca_file:
         return {}
     options: dict[str, Any] = {
         "ssl": True,
         "ssl_ca_certs": ca_file,
-        "ssl_check_hostname": by_name and UNVERIFIED not in os.environ,
-        "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,),  # see `tls.lenient`
+        "ssl_check_hostname": by_name and UNVERIFIED_VARIABLE not in os.environ,
+        "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,),  # see `tls.without_strict_x509`
     }
-    if client_certificate := os.environ.get(CLIENT_CERTIFICATE):
+    if client_certificate := os.environ.get(CLIENT_CERT_VARIABLE):
         options["ssl_certfile"] = client_certificate
-    if UNVERIFIED in os.environ:
+    if UNVERIFIED_VARIABLE in os.environ:
         options["ssl_cert_reqs"] = "none"
     return options
 
 
 def certificate_check_options(for_asyncio: bool = False) -> dict[str, Any]:
     """Return redis-py's argument that adds our check; none without TLS, or if redis-py can check the name itself."""
-    ca_file = os.environ.get(TRUSTED_CA)
-    if not ca_file or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
+    ca_file = os.environ.get(TRUSTED_CA_VARIABLE)
+    if not ca_file or BY_ADDRESS_VARIABLE not in os.environ or UNVERIFIED_VARIABLE in os.environ:
         return {}
     names = [name for name in os.environ.get(CERTIFICATE_NAMES_VARIABLE, "").split(",") if name]
     return {

@@ -15,24 +15,29 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, Likely
+from chaosblink.components.advice import WRONG_ACCOUNT_REMEDY, Advice, Cause, Failure, LikelyCause
 from chaosblink.components.entry import (
-    CA,
+    CA_CERT_KEY,
     CERTIFIED_NAMES,
     CONNECTION_BUDGET,
     CONNECTION_BUDGET_SETTING,
-    TLS,
+    TLS_KEY,
     Entry,
+    EntryValues,
     Setting,
     Url,
-    Values,
     refuse_unknown_security,
     with_system_ca,
 )
-from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
+from chaosblink.components.installers import COMPONENT_LABEL, INSTANCE_LABEL, NAME_LABEL, Installer
 from chaosblink.components.server import Library
-from chaosblink.components.signs import ContainerFacts, Door, Guess, Members, RunningServers, Signs, Told
-from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
+from chaosblink.components.signs import ContainerFacts, Door, Members, ProposedValue, RunningServers, Signs, Told
+from chaosblink.components.tls import (
+    BY_ADDRESS_VARIABLE,
+    CLIENT_CERT_VARIABLE,
+    TRUSTED_CA_VARIABLE,
+    UNVERIFIED_VARIABLE,
+)
 from chaosblink.instances import MANAGED_ENDPOINT, Service
 
 if TYPE_CHECKING:
@@ -42,7 +47,7 @@ else:  # a `Library` is imported at first use, so that redis-py does not slow do
 
 USERNAME = Setting("a name")
 """It is not read from a Secret by default, because a Secret shared by several products may have another's user."""
-TLS_FILE_OPTIONS = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
+TLS_FILE_OPTIONS = {"ssl_ca_certs": CA_CERT_KEY, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
 CERTIFICATE_NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
 """The environment variable that tells our client processes which names a server's certificate may have."""
@@ -61,17 +66,17 @@ class RedisEntry(Entry):
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
         CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
         **dict.fromkeys(TIMEOUTS, _SECONDS),
-        TLS: Setting("true, false, ca-only or unverified", "yes|no|ca-only|unverified", in_cluster=False),
+        TLS_KEY: Setting("true, false, ca-only or unverified", "yes|no|ca-only|unverified", in_cluster=False),
     }
     usual_budget = 400
     has_service = False
     may_have_service = True
     account = ("password",)
-    optional_account = ("username", CA, "tls.crt", "tls.key")
+    optional_account = ("username", CA_CERT_KEY, "tls.crt", "tls.key")
     schemes: ClassVar = {"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379}
 
     @classmethod
-    def from_url(cls, url: Url) -> Values:
+    def from_url(cls, url: Url) -> EntryValues:
         """Take the account, the database, the timeouts and the TLS options, as redis-py and Celery write them."""
         database = url.options.get("db", url.path.strip("/")).lstrip("0")  # 0 is the default, and is left out
         values = super().from_url(url) | {"db": database}
@@ -86,7 +91,7 @@ class RedisEntry(Entry):
 
     @classmethod
     def checks_names(cls, service: Service) -> bool:
-        return service.value(TLS) == "yes"
+        return service.value(TLS_KEY) == "yes"
 
     @classmethod
     def contradictions(cls, written: Mapping[str, str]) -> Iterator[str]:
@@ -94,9 +99,9 @@ class RedisEntry(Entry):
             yield "db: only an entry with an endpoint takes it"
 
     @classmethod
-    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+    def for_clients(cls, values: EntryValues, host: str) -> tuple[EntryValues, EntryValues]:
         """Return our clients' settings and secrets, with a client certificate and its key in one file."""
-        settings, secrets = super().for_clients(with_system_ca(values, values.get(TLS, "no") != "no"), host)
+        settings, secrets = super().for_clients(with_system_ca(values, values.get(TLS_KEY, "no") != "no"), host)
         if "tls.crt" in values and "tls.key" in values:
             secrets["certificate"] = f"{values['tls.crt']}\n{values['tls.key']}\n"
         return settings, secrets
@@ -104,18 +109,18 @@ class RedisEntry(Entry):
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:
         """Return the variables that give TLS settings to our client processes, for Redis and its Sentinels alike."""
-        variables = {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: service.files.get("certificate", "")}
-        connects_by_name = service.has(MANAGED_ENDPOINT) and service.value(TLS) == "yes"
+        variables = {TRUSTED_CA_VARIABLE: service.ca_file, CLIENT_CERT_VARIABLE: service.files.get("certificate", "")}
+        connects_by_name = service.has(MANAGED_ENDPOINT) and service.value(TLS_KEY) == "yes"
         if not connects_by_name:
-            variables[BY_ADDRESS] = "yes"
-        if service.value(TLS) == "unverified":
-            variables[UNVERIFIED] = "yes"
+            variables[BY_ADDRESS_VARIABLE] = "yes"
+        if service.value(TLS_KEY) == "unverified":
+            variables[UNVERIFIED_VARIABLE] = "yes"
         if service.has(CERTIFIED_NAMES):
             variables[CERTIFICATE_NAMES_VARIABLE] = service.value(CERTIFIED_NAMES)
         return variables
 
 
-def _tls_settings(url: Url) -> Values:
+def _tls_settings(url: Url) -> EntryValues:
     """Return a URL's TLS settings; ValueError for an option about security that our clients would ignore."""
     options = {name: value.lower() for name, value in url.options.items()}
     switches = ("ssl", "tls")
@@ -132,7 +137,7 @@ def _tls_settings(url: Url) -> Values:
         return {}
     verifying_mode = "ca-only" if options.get("ssl_check_hostname") in _FALSE_WORDS else "yes"
     mode = "unverified" if is_unverified else verifying_mode
-    return {TLS: mode} | {name: url.options.get(option, "") for option, name in TLS_FILE_OPTIONS.items()}
+    return {TLS_KEY: mode} | {name: url.options.get(option, "") for option, name in TLS_FILE_OPTIONS.items()}
 
 
 class SentinelEntry(Entry):
@@ -156,8 +161,19 @@ INSTALLERS = (
     Installer(
         OT_OPERATOR, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), kind="sentinel", ports=(26379,)
     ),
-    Installer("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
-    Installer("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), default_settings={"master": "myprimary"}),
+    Installer(
+        "Bitnami's Redis",
+        f"{NAME_LABEL}=redis,{COMPONENT_LABEL} in (node,master,replica)",
+        (INSTANCE_LABEL, NAME_LABEL),
+        (COMPONENT_LABEL,),
+    ),
+    Installer(
+        "Valkey",
+        f"{NAME_LABEL}=valkey",
+        (INSTANCE_LABEL, NAME_LABEL),
+        (COMPONENT_LABEL,),
+        default_settings={"master": "myprimary"},
+    ),
     Installer(
         "redis-ha",
         "app=redis-ha,release",
@@ -202,12 +218,12 @@ class SentinelSigns(RedisSigns):
     def members(self, servers: RunningServers) -> Members:
         return survey.compare_sentinels(servers)
 
-    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, ProposedValue]:
         """Propose the master's name from a variable, or else guess the installer's usual one."""
         if "master" in facts.plain_values:
-            return {"master": Guess(facts.plain_values["master"])}
+            return {"master": ProposedValue(facts.plain_values["master"])}
         usual = facts.installer.default_settings.get("master", SentinelEntry.settings["master"].default)
-        return {"master": Guess(usual, "a guess: `chaosblink check` names the right one")}
+        return {"master": ProposedValue(usual, "a guess: `chaosblink check` names the right one")}
 
 
 REDIS = RedisSigns(
@@ -254,21 +270,21 @@ class RedisAdvice(Advice):
         """Name a restart without data, or else the asynchronous replication."""
         restarted = RETURNS_AS_MASTER.search(failure.experiment) if failure.restarted is None else failure.restarted
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
-            yield Likely(
+            yield LikelyCause(
                 "The likely cause is that the Redis master restarted without those writes before any failover, "
                 "and the replicas copied it: appendonly is no.",
                 "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
                 f"a restart with the new setting can lose all data. {_SEE_CONFORMANCE}.",
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
-            yield Likely(
+            yield LikelyCause(
                 "The likely cause is that Redis acknowledges writes before a replica has them.",
                 "Have applications follow each important write with the command `WAIT`, which waits for a replica. "
                 f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) is no cure: it only limits the "
                 "loss to about `min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
             )
         if Cause.NO_QUORUM in self.causes(failure) and not failure.lost_writes:
-            yield Likely(
+            yield LikelyCause(
                 "The Sentinels had no majority for a failover.",
                 f"Start the missing ones. If they are gone for good, {_SEE_CONFORMANCE}.",
             )
@@ -276,7 +292,7 @@ class RedisAdvice(Advice):
 
 ADVICE = RedisAdvice(
     {
-        "WRONGPASS|invalid username-password|NOAUTH|Authentication required": WRONG_ACCOUNT,
+        "WRONGPASS|invalid username-password|NOAUTH|Authentication required": WRONG_ACCOUNT_REMEDY,
         "unknown command .INFO": "only INFO tells which server answers, so allow it",
         "NOPERM|no permissions to": ALLOW_COMMANDS_FIX,
         "certificate has expired": "renew the server's certificate",

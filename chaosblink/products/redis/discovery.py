@@ -2,7 +2,7 @@
 
 The result is the *entries* (sections) that the user would otherwise write into a platform file. An entry never holds a
 password, only the name of its variable. So `secrets` has the possible passwords by variable, and `source` is the
-variable to try. `from_url` has the settings in the user's URL, and `CALLERS` is the user's environment.
+variable to try. `from_url` has the settings in the user's URL, and `CALLERS_ENVIRONMENT` is the user's environment.
 
 The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py).
 """
@@ -18,14 +18,22 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from chaosblink.components.entry import CA, TLS, Url, Values
-from chaosblink.components.server import PATIENCE_S, Server
-from chaosblink.discovery.members import Cluster, Member, first_answer, first_set_variable, located, machines, runs_here
+from chaosblink.components.entry import CA_CERT_KEY, TLS_KEY, EntryValues, Url
+from chaosblink.components.server import REPLY_TIMEOUT_S, Server
+from chaosblink.discovery.members import (
+    Cluster,
+    Member,
+    ask_hosts_in_turn,
+    first_set_variable,
+    program_answers_locally,
+    server_list_for_file,
+    with_reachable_hosts,
+)
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import TLS_FILE_OPTIONS, RedisEntry
 from chaosblink.products.redis.replies import sentinel_entries
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
 _REDIS_PASSWORD_VARIABLES = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
@@ -39,7 +47,7 @@ def clusters(url: Url) -> list[Cluster]:
         from_url = RedisEntry.from_url(url)
     except ValueError as error:
         raise PlatformError(str(error)) from None
-    return first_answer(url, "Sentinel", partial(_ask_sentinel, url, from_url))
+    return ask_hosts_in_turn(url, "Sentinel", partial(_ask_sentinel, url, from_url))
 
 
 def cluster_id(servers: Server, instance: Instance) -> str:  # noqa: ARG001
@@ -79,7 +87,7 @@ def _records_by_component(link: redis.Redis, master: dict[str, str]) -> dict[str
     return {"redis": [master, *replicas], "sentinel": [peer for peer in peers if int(peer["port"])]}
 
 
-def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Cluster]:
+def _ask_sentinel(url: Url, from_url: EntryValues, host: str, port: int) -> list[Cluster]:
     """Ask one Sentinel, and return a cluster for each master that it watches."""
     asked = Member("", host, port)
     redis_source = first_set_variable(*_REDIS_PASSWORD_VARIABLES) or _REDIS_PASSWORD_VARIABLES[0]
@@ -87,8 +95,8 @@ def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Clus
     if url.username and not url.password:
         from_url = from_url | {"username": url.username, "password": ""}
     secrets = {
-        redis_source: url.password or CALLERS.get(redis_source, ""),
-        _SENTINEL_PASSWORD_VARIABLE: CALLERS.get(_SENTINEL_PASSWORD_VARIABLE, ""),
+        redis_source: url.password or CALLERS_ENVIRONMENT.get(redis_source, ""),
+        _SENTINEL_PASSWORD_VARIABLE: CALLERS_ENVIRONMENT.get(_SENTINEL_PASSWORD_VARIABLE, ""),
     }
     link, login = _find_working_login(
         from_url, [asked], secrets, first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_source
@@ -96,18 +104,18 @@ def _ask_sentinel(url: Url, from_url: Values, host: str, port: int) -> list[Clus
     with link:
         masters = _wanted_masters(link, url.path.strip("/"))
         watched = {master["name"]: _records_by_component(link, master) for master in masters}
-    is_here = runs_here(_PROCESS_PATTERN, asked)
+    is_here = program_answers_locally(_PROCESS_PATTERN, asked)
     found = []
     for name, records in watched.items():
         try:
             # `located` turns the addresses that the Sentinel uses into ones that this machine can reach.
-            servers = located([_as_member(each) for each in records["redis"]], asked, is_here)
-            others = located([_as_member(each) for each in records["sentinel"]], asked, is_here)
+            servers = with_reachable_hosts([_as_member(each) for each in records["redis"]], asked, is_here)
+            others = with_reachable_hosts([_as_member(each) for each in records["sentinel"]], asked, is_here)
             entry = _redis_entry(from_url, servers, [asked, *others], secrets, redis_source)
         except PlatformError as error:
             found.append(Cluster(name, {}, error=str(error)))
             continue
-        content = {"redis": entry, "sentinel": {**machines([asked, *others]), "master": name, **login}}
+        content = {"redis": entry, "sentinel": {**server_list_for_file([asked, *others]), "master": name, **login}}
         found.append(Cluster(name, content, {source: value for source, value in secrets.items() if value}))
     return found
 
@@ -128,7 +136,7 @@ def _wanted_masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
 
 
 def _redis_entry(
-    from_url: Values, servers: list[Member], sentinels: list[Member], secrets: Values, source: str
+    from_url: EntryValues, servers: list[Member], sentinels: list[Member], secrets: EntryValues, source: str
 ) -> dict[str, Any]:
     """Return the entry of Redis, with the account that the first answering server accepts.
 
@@ -144,32 +152,32 @@ def _redis_entry(
         name: f"file:{Path(from_url[name]).absolute()}" for name in TLS_FILE_OPTIONS.values() if name in from_url
     }:
         login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
-    return machines(servers) | ({TLS: from_url[TLS]} if TLS in from_url else {}) | login
+    return server_list_for_file(servers) | ({TLS_KEY: from_url[TLS_KEY]} if TLS_KEY in from_url else {}) | login
 
 
-def _account_keys(from_url: Values, source: str) -> dict[str, Any]:
+def _account_keys(from_url: EntryValues, source: str) -> dict[str, Any]:
     """Return the keys of an entry for an account whose password is in the variable `source`."""
     user = {"username": from_url["username"]} if from_url.get("username", "default") != "default" else {}
     return {**user, "account": {"password": f"env:{source}"}}
 
 
-def _client_options(from_url: Values, known: list[Member]) -> dict[str, Any]:
+def _client_options(from_url: EntryValues, known: list[Member]) -> dict[str, Any]:
     """Return redis-py's options for a client whose server may have a certificate for any `known` member."""
-    options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), PATIENCE_S)
+    options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), REPLY_TIMEOUT_S)
     options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
-    if TLS not in from_url:
+    if TLS_KEY not in from_url:
         return options
     options |= {option: from_url[name] for option, name in TLS_FILE_OPTIONS.items() if name in from_url}
     options |= {"ssl": True, "ssl_check_hostname": False}
-    if from_url[TLS] == "unverified":
+    if from_url[TLS_KEY] == "unverified":
         return options | {"ssl_cert_reqs": "none"}
-    names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS] == "yes" else []
-    check_then_log_in = partial(certificates.verify_and_log_in, from_url.get(CA, ""), names)
+    names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS_KEY] == "yes" else []
+    check_then_log_in = partial(certificates.verify_and_log_in, from_url.get(CA_CERT_KEY, ""), names)
     return options | {"ssl_cert_reqs": "required", "redis_connect_func": check_then_log_in}
 
 
 def _find_working_login(
-    from_url: Values, known: list[Member], secrets: Values, source: str
+    from_url: EntryValues, known: list[Member], secrets: EntryValues, source: str
 ) -> tuple[redis.Redis, dict[str, Any]]:
     """Return a client of the first `known` server, and the entry's keys for the account that it has accepted.
 

@@ -24,7 +24,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import AuthenticationError, NoPermissionError, ResponseError
 from redis.exceptions import ConnectionError as RedisConnectionError
 
-from chaosblink.components import names
+from chaosblink.components import dns_cache
 from chaosblink.components.questions import Known, Link
 from chaosblink.instances import MANAGED_ENDPOINT, Instance
 from chaosblink.platforms.file import rotation
@@ -55,7 +55,7 @@ class CommandLink(Link):
             self._password = service.value("password")
             if service.has(MANAGED_ENDPOINT):
                 self._connection = new_endpoint_connection
-                names.prepare(instance.address)
+                dns_cache.preload(instance.address)
         else:
             self._username = ""
             self._password = known.secret(secrets[0]) if secrets else ""
@@ -142,12 +142,12 @@ class EndpointConnection(RedisConnection):
         self._host_name = self.host
 
     def has_moved(self) -> bool:
-        return self.host not in names.addresses(self._host_name)
+        return self.host not in dns_cache.addresses(self._host_name)
 
     async def connect_check_health(self, *arguments: Any, **options: Any) -> None:
         if not self.is_connected:
             try:
-                self.host = names.address(self._host_name)
+                self.host = dns_cache.address(self._host_name)
             except OSError as error:
                 raise RedisConnectionError(f"Error connecting to {self._host_name}:{self.port}. {error}") from error
         await super().connect_check_health(*arguments, **options)

@@ -322,8 +322,8 @@ def read_run_ids_behind(servers: Redis, entrance: Instance) -> set[str] | str:
     return {text.partition("run_id:")[2].split()[0] for [text] in asked}
 
 
-def read_certificate(_servers: Server, server: Instance) -> certificate_rule.Presented | None:
+def read_certificate(_servers: Server, server: Instance) -> certificate_rule.ServerCertificate | None:
     """Return the certificate of a server or Sentinel; None without TLS."""
     if not (tls := tls_options()):
         return None
-    return certificate_rule.presented(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))
+    return certificate_rule.fetch_certificate(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components import passwords
 from chaosblink.components.advice import Advice
-from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
-from chaosblink.components.server import Bound, Findings, Library, Server
+from chaosblink.components.questions import REPLY_TIMEOUT_S, Answer, Ask, Known, Link, Position, Question
+from chaosblink.components.server import Bound, Library, RedundancyFindings, Server
 from chaosblink.components.signs import Signs
-from chaosblink.components.waits import Wait
+from chaosblink.components.waits import FailoverWait
 from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError, Service
 from chaosblink.products.redis import certificates
@@ -180,14 +180,14 @@ class Redis(_RedisOrSentinel):
         """Whether the accounts of Redis and its Sentinels may run any command."""
         return self.service.states("administrator")
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """With an administrator: each master has all its replicas online, and the Sentinels agree on it."""
         if not self.has_administrator:
             return super().replication(led)
         if troubles := [why for master, replicas in led.items() if (why := self._incomplete(master, replicas))]:
-            return Findings(troubles)
+            return RedundancyFindings(troubles)
         agreed = self.neighbour("sentinel").agreement({master.ordinal + 1: [master] for master in led})
-        return Findings(agreed.troubles, f"{len(led)} sets complete; {agreed.summary}")
+        return RedundancyFindings(agreed.troubles, f"{len(led)} sets complete; {agreed.summary}")
 
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """Return a client without retries, for one server or for the master of set 1."""
@@ -235,7 +235,7 @@ class Redis(_RedisOrSentinel):
             },
         )
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return the Sentinels' waits, if all answer and they wait equally long for every set."""
         sentinel = self.neighbour("sentinel")
         views = [sentinel.masters(instance) for instance in sentinel.instances()]
@@ -277,14 +277,14 @@ class Redis(_RedisOrSentinel):
 
 def connect(address: str, port: int, password: str | None, username: str = "", **options: Any) -> redis.Redis:
     """Return a client with short deadlines and no retries, which would blur an outage and could write twice."""
-    with passwords.login(username, password or "", (address, port), redis.AuthenticationError):
+    with passwords.guard_login(username, password or "", (address, port), redis.AuthenticationError):
         return redis.Redis(
             host=address,
             port=port,
             username=username or None,
             password=password,
-            socket_timeout=PATIENCE_S,
-            socket_connect_timeout=PATIENCE_S,
+            socket_timeout=REPLY_TIMEOUT_S,
+            socket_connect_timeout=REPLY_TIMEOUT_S,
             decode_responses=True,
             retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
             single_connection_client=True,
@@ -339,7 +339,7 @@ class Sentinel(_RedisOrSentinel):
         masters = self.masters(instance)
         return bool(masters) and all(master["flags"] == "master" for master in masters.values())
 
-    def examine(self) -> Findings:
+    def examine(self) -> RedundancyFindings:
         """With an administrator, they must also agree."""
         found = super().examine()
         return self.agreement(self._redis.masters()) if self._redis.has_administrator and not found.troubles else found
@@ -353,7 +353,7 @@ class Sentinel(_RedisOrSentinel):
                 refusal for *_, master in self.asks(self.known).commands if (refusal := why_no_quorum(client, master))
             ]
 
-    def agreement(self, real: dict[int, list[Instance]]) -> Findings:
+    def agreement(self, real: dict[int, list[Instance]]) -> RedundancyFindings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
         everyone = self.instances()
         troubles = []
@@ -363,7 +363,7 @@ class Sentinel(_RedisOrSentinel):
                 name = self.service.value("master") or f"set-{number}"
                 if why := why_sentinel_disagrees(seen.get(name), masters, len(everyone) - 1):
                     troubles.append(f"{instance.name}, {name}: {why}")
-        return Findings(troubles, f"{len(everyone)} Sentinels agree")
+        return RedundancyFindings(troubles, f"{len(everyone)} Sentinels agree")
 
     @property
     def _redis(self) -> Redis:

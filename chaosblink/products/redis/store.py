@@ -22,8 +22,8 @@ import redis
 from redis.sentinel import Sentinel
 
 from chaosblink.clients.connections import Path
-from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Settings, Store, Write, stock_id
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
+from chaosblink.clients.stores.store import Acknowledged, Concern, RunRequirements, Settings, Store, Write, stock_id
 from chaosblink.history import (
     EDGE_REDIS,
     PATIENT_CONFIRMED,
@@ -150,7 +150,7 @@ class Redis(Store):
     def settings(self, leader: Instance) -> Settings:
         """Return the settings that decide how long a failover takes and what it loses, for the report."""
         found = {}
-        if sentinels := self.spec.of("sentinel"):
+        if sentinels := self.spec.instances_of("sentinel"):
             watched = self._master_entry(sentinels[0])
             found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
         found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
@@ -161,7 +161,7 @@ class Redis(Store):
         if not self._route.master:  # several sets, whose Sentinels know the servers' own names
             return []
         servers = self.servers
-        with self._sentinel(self.spec.of("sentinel")[0]) as link:
+        with self._sentinel(self.spec.instances_of("sentinel")[0]) as link:
             named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
         aliases = []
         for other in (each for each in named if not any(server.is_at(each["ip"]) for server in servers)):
@@ -192,14 +192,14 @@ class Redis(Store):
             proxy = _server_at(*split_hosts(self._route.edge_address, self._route.edge_port)[0])
             with self._connect(proxy) as link:
                 return replace(proxy, name=str(link.client_info()["laddr"]))
-        for sentinel in self.spec.of("sentinel"):
+        for sentinel in self.spec.instances_of("sentinel"):
             with suppress(PlatformError):
                 watched = self._master_entry(sentinel)
                 place = reachable_address(self.servers, watched["ip"], int(watched["port"]))
                 return _server_at(*place, name=authority(*place))
         return None
 
-    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:  # noqa: ARG002
+    def concerns(self, leader: Instance, demand: RunRequirements) -> Iterator[Concern]:  # noqa: ARG002
         """Yield what speaks against a run on these servers."""
         for server in self.servers:
             with self._connect(server) as link:
@@ -208,7 +208,7 @@ class Redis(Store):
                 if self._route.managed:
                     yield from redis_check.warn_of_hidden_limits(info)
                 yield from redis_check.try_writer_commands(server.name, link, list_key(self.run, "applications"))
-        for sentinel in self.spec.of("sentinel"):
+        for sentinel in self.spec.instances_of("sentinel"):
             self._master_entry(sentinel)  # it raises for a wrong account or name
 
     def watch_policy(self) -> None:
@@ -249,7 +249,7 @@ class Redis(Store):
         """Ask every Sentinel for the master, and write to the address that it names."""
         leading = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
-        for sentinel in self.spec.of("sentinel"):
+        for sentinel in self.spec.instances_of("sentinel"):
             watched = self._master_entry(sentinel)
             address, port = reachable_address(self.servers, watched["ip"], int(watched["port"]))
             named = replace(leader, address=address, port=port)
@@ -293,10 +293,12 @@ class Redis(Store):
     def _connect(self, instance: Instance) -> redis.Redis:
         route = self._route
         own = {"db": route.db, "protocol": 2} if route.managed else {}  # some providers have no HELLO
-        return connect(instance.address, instance.port, secret(route.password_file) or None, route.username, **own)
+        return connect(
+            instance.address, instance.port, read_secret_file(route.password_file) or None, route.username, **own
+        )
 
     def _sentinel(self, instance: Instance) -> redis.Redis:
-        password = secret(self._route.sentinel_password_file) or None
+        password = read_secret_file(self._route.sentinel_password_file) or None
         return connect(instance.address, instance.port, password, self._route.sentinel_username)
 
 
@@ -319,15 +321,15 @@ class _RelocatingSentinel(Sentinel):
 
     def __init__(self, spec: Spec, **options: Any) -> None:
         self._spec = spec
-        self._known = spec.of("sentinel")
+        self._known = spec.instances_of("sentinel")
         super().__init__([(server.address, server.port) for server in self._known], **options)
 
     def discover_master(self, service_name: str) -> Any:
-        if (now := self._spec.of("sentinel")) != self._known:
+        if (now := self._spec.instances_of("sentinel")) != self._known:
             addresses = [(server.address, server.port) for server in now]
             self._known = now
             self.sentinels = Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
-        return reachable_address(self._spec.of("redis"), *super().discover_master(service_name))
+        return reachable_address(self._spec.instances_of("redis"), *super().discover_master(service_name))
 
 
 def sentinel_client(spec: Spec, number: int) -> Write:
@@ -359,12 +361,12 @@ class _CredentialsFromFile(redis.CredentialProvider):
         self.username, self._file = username, password_file
 
     def get_credentials(self) -> Any:
-        return (self.username, secret(self._file)) if self.username else (secret(self._file),)
+        return (self.username, read_secret_file(self._file)) if self.username else (read_secret_file(self._file),)
 
 
 def _login_options(username: str, password_file: str) -> dict[str, Any]:
     secured = certificates.tls_options() | certificates.certificate_check_options()
-    if password_file and secret(password_file):
+    if password_file and read_secret_file(password_file):
         return {"credential_provider": _CredentialsFromFile(username, password_file), **secured}
     return {"username": username or None, "password": None, **secured}
 

@@ -26,7 +26,7 @@ from chaosblink.components.rules import (
     Successor,
     rule,
 )
-from chaosblink.discovery.members import is_tied_to
+from chaosblink.discovery.members import clients_are_pinned_to
 from chaosblink.instances import authority
 from chaosblink.products.redis import fixes
 from chaosblink.products.redis.failover import Failover, address_of, is_reached
@@ -236,7 +236,7 @@ def service(servers: Servers) -> Found:
         raise NotApplicable
     leader = servers.leader
     entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
-    if is_tied_to(leader, entrances):
+    if clients_are_pinned_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
     else:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")

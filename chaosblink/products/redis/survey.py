@@ -16,7 +16,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Members, ProposedValue, RunningServers, Told
 from chaosblink.instances import authority
 
 CLUSTER_MODE = "Redis Cluster (cluster mode) is not supported; only a master with replicas and Sentinels can be tested"
@@ -68,7 +68,7 @@ def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
         return replace(sentinel, outsider="it watches another master") if sentinel.facts else sentinel
     name, *other_names = timeouts_s
     comment = f"a guess: they also watch {', '.join(other_names)}" if other_names else ""
-    return replace(sentinel, settings={"master": Guess(name, comment)}, waits_s=timeouts_s[name])
+    return replace(sentinel, settings={"master": ProposedValue(name, comment)}, waits_s=timeouts_s[name])
 
 
 def why_unsupported(servers: RunningServers) -> str:

@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
-from chaosblink.components.waits import LEADER, PROXY, Wait
+from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, FailoverWait
 
 PING_MS = 1000.0
 """A Sentinel pings this often at most, so it counts from up to this long before or after the master's end."""
 
 
-def sentinel_waits(down_after_ms: float, info_ms: float) -> list[Wait]:
+def sentinel_waits(down_after_ms: float, info_ms: float) -> list[FailoverWait]:
     """Return the waits until a quorum misses the master, and until the Sentinels have seen the promotion."""
     ping = min(PING_MS, down_after_ms)
     says = f"Sentinel waits {down_after_ms / 1000:g} s for its master"
     return [
-        Wait(
-            LEADER,
+        FailoverWait(
+            LEADER_STAGE,
             least_ms=down_after_ms - ping,
             most_ms=down_after_ms + ping,
             says=says,
             settings=("down-after-milliseconds",),
         ),
-        Wait(
-            PROXY, least_ms=0, most_ms=info_ms, says="Sentinel looks for the promotion once a second", proxy="Sentinel"
+        FailoverWait(
+            PROXY_STAGE,
+            least_ms=0,
+            most_ms=info_ms,
+            says="Sentinel looks for the promotion once a second",
+            proxy="Sentinel",
         ),
     ]

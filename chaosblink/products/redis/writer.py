@@ -23,9 +23,9 @@ from redis.exceptions import ConnectionError as Lost
 from redis.exceptions import RedisError, ResponseError
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Path, Pool, Refused, judge, turns
-from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.components import names
+from chaosblink.clients.connections import Attempt, Path, Pool, Refused, judge, rotate_addresses
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
+from chaosblink.components import dns_cache
 from chaosblink.history import PATIENT_DIRECT, PATIENT_PLAIN, Outcome, client_kind_of
 from chaosblink.instances import Instance, reachable_address, split_hosts
 from chaosblink.products.redis.errors import error_code, proves_no_write, short_reason
@@ -141,17 +141,17 @@ class RedisPath(Path):
         self._spec = spec
         self._route = RedisRoute.of(spec)
         self._stays_open = spec.states("redis", "keeps_idle_connections")
-        self._password = secret(self._route.password_file)
+        self._password = read_secret_file(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = list_key(spec.run, path.path)
         self._fresh = path.path.endswith("/fresh")
         self._wait = False
         """Whether each write is followed by WAIT."""
         self._master = _master_finder(spec, self._route, path.path)
-        self._edges = None if self._master else turns(self._route.edge_address)
+        self._edges = None if self._master else rotate_addresses(self._route.edge_address)
         """Yields the proxy's addresses in a rotating order."""
         if self._route.managed:
-            names.prepare(self._route.edge_address)
+            dns_cache.preload(self._route.edge_address)
         self._kept: Pool[Connection] = Pool(self._connect, path.connections)
         self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
         """The server that each connection through the proxy has reached."""
@@ -185,7 +185,7 @@ class RedisPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Once sent, only an error reply to the write itself proves that nothing was appended."""
-        attempt.said = quotes.safe(str(error), [self._password]) if error_code(error) else ""
+        attempt.said = quotes.without_secrets(str(error), [self._password]) if error_code(error) else ""
         if attempt.step:  # RPUSH succeeded, and only WAIT failed
             return "unknown", f"{attempt.step}:{short_reason(error)}"
         return judge(error, attempt, proves_no_write(error), short_reason(error))
@@ -205,7 +205,9 @@ class RedisPath(Path):
         """Look for the master again; `host` is how the Sentinels call the one that has failed."""
         if self._master:
             name = self._spec.name_of("redis", host)
-            self._master.doubt(next((server.address for server in self._spec.of("redis") if server.name == name), host))
+            self._master.doubt(
+                next((server.address for server in self._spec.instances_of("redis") if server.name == name), host)
+            )
 
     def _server_name(self, link: Connection) -> str:
         """Return the name of the server at the other end of a connection; empty if a proxy hides it."""
@@ -218,7 +220,7 @@ class RedisPath(Path):
             host = ""
             try:
                 host, port = await self._master.find()
-                return await self._dial(*reachable_address(self._spec.of("redis"), host, port))
+                return await self._dial(*reachable_address(self._spec.instances_of("redis"), host, port))
             except BaseException:
                 self._doubt(host)
                 raise
@@ -268,10 +270,10 @@ def _master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | No
     is_edge_path = store == "redis-master"  # other stores are named after their set, as in `redis-1`
     if is_edge_path or route.managed or (route.is_proxied and client_kind_of(path) != PATIENT_DIRECT):
         return None
-    password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
+    password = read_secret_file(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
     return MasterOfSet(
-        name, lambda: spec.of("sentinel"), password, route.sentinel_username, route.sentinel_password_file
+        name, lambda: spec.instances_of("sentinel"), password, route.sentinel_username, route.sentinel_password_file
     )
 
 
@@ -294,7 +296,7 @@ class RedisReadPath(Path):
         if not self._members():
             raise ValueError(f"{path.path} needs the members of its set")
         self._route = RedisRoute.of(spec)
-        self._password = secret(self._route.password_file)
+        self._password = read_secret_file(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = list_key(spec.run, f"{store}/persistent")
         self._links: defaultdict[tuple[str, int], list[Connection]] = defaultdict(list)
@@ -302,7 +304,7 @@ class RedisReadPath(Path):
 
     def _members(self) -> list[Instance]:
         """Return the set's servers where they are now, first the one that answered last."""
-        members = [member for member in self._spec.of("redis") if member.ordinal == self._ordinal]
+        members = [member for member in self._spec.instances_of("redis") if member.ordinal == self._ordinal]
         return sorted(members, key=lambda member: member.name != self._answered)
 
     async def operate(self, attempt: Attempt) -> None:
@@ -358,7 +360,7 @@ class RedisReadPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A read without a result has failed, because a read leaves nothing that could appear later."""
-        attempt.said = quotes.safe(str(error), [self._password]) if error_code(error) else ""
+        attempt.said = quotes.without_secrets(str(error), [self._password]) if error_code(error) else ""
         return judge(error, attempt, True, short_reason(error))
 
 

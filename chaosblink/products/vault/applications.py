@@ -10,10 +10,10 @@ from functools import partial
 
 import hvac
 
-from chaosblink.clients.search import Search
-from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.search import HostSearch
+from chaosblink.clients.spec import Spec, read_secret_file
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
-from chaosblink.components.https import Named
+from chaosblink.components.https import FixedHostnameAdapter
 from chaosblink.instances import Service, authority
 from chaosblink.products.vault.route import VaultRoute
 from chaosblink.products.vault.writer import newer_token, secrets_folder
@@ -24,7 +24,7 @@ _HVAC_TIMEOUT_S = 30
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through hvac. It knows only one host, so an application with a list has a client for each."""
-    search = Search([_client(spec, route) for route in VaultRoute.of(spec).ways()])  # stays with a host that works
+    search = HostSearch([_client(spec, route) for route in VaultRoute.of(spec).ways()])  # stays with a host that works
 
     def write() -> object:
         chosen = search.order()[0]
@@ -39,10 +39,14 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
     url = f"{'https' if route.ca_file else 'http'}://{authority(route.address.split(',')[0], route.port)}"
     timeout = int(spec.services.get("vault", Service()).value("timeout") or _HVAC_TIMEOUT_S)
     client = hvac.Client(
-        url, token=route.token_file and secret(route.token_file), cert=(), verify=route.ca_file or True, timeout=timeout
+        url,
+        token=route.token_file and read_secret_file(route.token_file),
+        cert=(),
+        verify=route.ca_file or True,
+        timeout=timeout,
     )
     client.session.headers["Host"] = route.host
-    client.session.mount("https://", Named(route.host))
+    client.session.mount("https://", FixedHostnameAdapter(route.host))
     if not route.token_file:
         client.auth.approle.login(**route.role())
     store = partial(client.secrets.kv.v2.create_or_update_secret, secret={"chaos": "1"}, mount_point=route.mount)

@@ -13,7 +13,7 @@ from typing import Any
 
 import httpx
 
-from chaosblink.clients.stores.store import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Concern, Obstacle, RunRequirements
 from chaosblink.instances import PlatformError
 
 RENEW_BELOW_S = 900
@@ -67,7 +67,7 @@ def check_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
             return
 
 
-def check_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
+def check_token(link: httpx.Client, demand: RunRequirements) -> Iterator[Concern]:
     """Yield why the token cannot outlast the run. It is renewed, because only that shows the limits of its issuer."""
     try:
         token = _look_up_token(link)
@@ -82,7 +82,7 @@ def check_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
         yield from _check_lifetime(link, token, demand)
 
 
-def _check_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> Iterator[Concern]:
+def _check_lifetime(link: httpx.Client, token: dict[str, Any], demand: RunRequirements) -> Iterator[Concern]:
     """Yield an obstacle if renewals cannot keep a token alive for the whole run, and through an outage."""
     too_short = f"and the run may last {demand.run_s:.0f} s; create a token with a longer TTL, or a periodic one"
     if not token["renewable"]:

@@ -14,20 +14,20 @@ from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import Advice, Cause, Failure, Likely
+from chaosblink.components.advice import Advice, Cause, Failure, LikelyCause
 from chaosblink.components.entry import (
-    CA,
+    CA_CERT_KEY,
     CONNECTION_BUDGET,
     CONNECTION_BUDGET_SETTING,
-    TLS,
+    TLS_KEY,
     TLS_SETTING,
     Entry,
+    EntryValues,
     Setting,
     Url,
-    Values,
     with_system_ca,
 )
-from chaosblink.components.installers import INSTANCE, NAME, Installer
+from chaosblink.components.installers import INSTANCE_LABEL, NAME_LABEL, Installer
 from chaosblink.components.server import Library
 from chaosblink.components.signs import ContainerFacts, Door, Members, RunningServers, Signs, Told
 from chaosblink.products.vault.api import ADMIN_TOKEN
@@ -45,27 +45,27 @@ class VaultEntry(Entry):
         "mount": Setting("the path of a KV v2 engine, as in secret", r"[\w-]+(/[\w-]+)*", default="secret"),
         "host": Setting("a name in lower case", "[a-z0-9][a-z0-9.-]*"),
         CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
-        TLS: TLS_SETTING,
+        TLS_KEY: TLS_SETTING,
         "timeout": Setting("whole seconds, as in 5", r"[1-9]\d{0,4}"),
     }
     usual_budget = 100
     needs_account = True
     account = ("token",)
-    optional_account = (CA, ADMIN_TOKEN)
+    optional_account = (CA_CERT_KEY, ADMIN_TOKEN)
     takes_may_lose = False
     schemes: ClassVar = {"https": 443, "http": 80}
 
     @classmethod
-    def from_url(cls, url: Url) -> Values:
+    def from_url(cls, url: Url) -> EntryValues:
         """Read an address as in VAULT_ADDR."""
         if url.path.strip("/") or url.username or url.password:
             raise ValueError("it takes a URL without a user and a path, as in https://vault.example.com:8200")
-        return {TLS: "yes"} if url.scheme == "https" else {}
+        return {TLS_KEY: "yes"} if url.scheme == "https" else {}
 
     @classmethod
-    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+    def for_clients(cls, values: EntryValues, host: str) -> tuple[EntryValues, EntryValues]:
         """Remove white space from tokens, because a client would quote such a token in its error."""
-        settings, secrets = super().for_clients(with_system_ca(values, values.get(TLS) == "yes"), host)
+        settings, secrets = super().for_clients(with_system_ca(values, values.get(TLS_KEY) == "yes"), host)
         tokens = {name: "".join(secrets[name].split()) for name in ("token", ADMIN_TOKEN) if name in secrets}
         return settings, secrets | tokens
 
@@ -105,8 +105,10 @@ SIGNS = VaultSigns(
     commands=r"(^|[ /])(vault|bao) server",
     variables={"ca.crt": ("VAULT_CACERT", "BAO_CACERT"), "url": ("VAULT_ADDR", "BAO_ADDR")},
     installers=(
-        Installer("vault-helm", f"{NAME}=vault,component=server", (INSTANCE, NAME), ("component",)),
-        Installer("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
+        Installer("vault-helm", f"{NAME_LABEL}=vault,component=server", (INSTANCE_LABEL, NAME_LABEL), ("component",)),
+        Installer(
+            "openbao-helm", f"{NAME_LABEL}=openbao,component=server", (INSTANCE_LABEL, NAME_LABEL), ("component",)
+        ),
     ),
 )
 _SEALED = r"(?<![\w-])sealed(?![\w-])"
@@ -123,7 +125,7 @@ class VaultAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""
         if settings.get("seal") == "shamir" and Cause.SEALED in self.causes(failure):
-            yield Likely(
+            yield LikelyCause(
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
                 f"Unseal it, and {AUTO_UNSEAL_FIX}.",
             )

@@ -1,8 +1,8 @@
 """Finds all members of a Vault or OpenBao cluster from one address, for the commands' option `--from URL`.
 
 The result is an *entry*, the section for Vault that the user would otherwise write into a platform file. The token and
-the CA come from the user's environment (`CALLERS`), as for their own `vault` or `bao` command. `prefixes` says which
-variables count: `VAULT_...`, or first `BAO_...`. `asked` is the address that the user has given us.
+the CA come from the user's environment (`CALLERS_ENVIRONMENT`), as for their own `vault` or `bao` command. `prefixes`
+says which variables count: `VAULT_...`, or first `BAO_...`. `asked` is the address that the user has given us.
 
 The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py).
 """
@@ -17,24 +17,24 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from chaosblink.components.entry import CA, TLS, Url
+from chaosblink.components.entry import CA_CERT_KEY, TLS_KEY, Url
 from chaosblink.discovery.members import (
     Cluster,
     Member,
-    first_answer,
-    is_a_member,
-    located,
-    machines,
-    runs_here,
-    seen_from_here,
+    ask_hosts_in_turn,
+    is_a_members_own_address,
+    program_answers_locally,
+    reachable_host,
+    server_list_for_file,
     web_client,
+    with_reachable_hosts,
 )
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.file.urls import read_source
 from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS_PATH, RAFT_PATH
 from chaosblink.products.vault.description import VaultEntry
 from chaosblink.products.vault.server import Vault
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 SCHEMES = VaultEntry.schemes
 _PROCESS_PATTERN = r"(vault|bao|openbao)\S* server"
@@ -45,7 +45,7 @@ _TLS_VARIABLES = ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")
 
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster of a server, or the one behind a load balancer."""
-    return [first_answer(url, "Vault", partial(_cluster_behind, url))]
+    return [ask_hosts_in_turn(url, "Vault", partial(_cluster_behind, url))]
 
 
 def cluster_id(servers: Vault, instance: Instance) -> str:
@@ -72,7 +72,7 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
 
     OpenBao began with version 2, and by then Vault's health page always said whether it is `enterprise`.
     """
-    if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS_VARIABLES)):
+    if not any(f"BAO_{name}" in CALLERS_ENVIRONMENT for name in ("TOKEN", *_TLS_VARIABLES)):
         return _VAULT_PREFIXES
 
     def ask_product(trusting: tuple[str, ...]) -> tuple[str, ...]:
@@ -124,24 +124,28 @@ def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tu
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
         raft = get(RAFT_PATH, token) if seal.get("storage_type") == "raft" else {}
         found = _members(leader, raft, status)
-        is_here = runs_here(_PROCESS_PATTERN, asked) or _is_local_proxy(client, url, found, seal, name or asked.host)
+        is_here = program_answers_locally(_PROCESS_PATTERN, asked) or _is_local_proxy(
+            client, url, found, seal, name or asked.host
+        )
         # A single server may announce an address that we cannot reach, such as its loopback. It is the one we asked.
-        is_alone = len(found) == 1 and not seen_from_here(found[0].host, asked.host, is_here)
-        found = [asked._replace(name=found[0].name)] if is_alone else located(found, asked, is_here)
+        is_alone = len(found) == 1 and not reachable_host(found[0].host, asked.host, is_here)
+        found = [asked._replace(name=found[0].name)] if is_alone else with_reachable_hosts(found, asked, is_here)
     service = _clients_addresses(client, url, found, bool(name))
-    entry: dict[str, Any] = {**machines(found), "service": service, "account": {"token": source}}
+    entry: dict[str, Any] = {**server_list_for_file(found), "service": service, "account": {"token": source}}
     if url.scheme == "https":
-        entry[TLS] = True
+        entry[TLS_KEY] = True
         if name:
             entry["host"] = name
         if ca_file := _setting(prefixes, "CACERT"):
-            entry["account"][CA] = f"file:{Path(ca_file).absolute()}"
+            entry["account"][CA_CERT_KEY] = f"file:{Path(ca_file).absolute()}"
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
 
 
 def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: dict[str, Any], name: str) -> bool:
     """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
-    for member in (member for member in found if seal.get("cluster_id") and runs_here(_PROCESS_PATTERN, member)):
+    for member in (
+        member for member in found if seal.get("cluster_id") and program_answers_locally(_PROCESS_PATTERN, member)
+    ):
         page = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
         for certified in dict.fromkeys([name, member.host]):
             with suppress(httpx.HTTPError, LookupError, ValueError):
@@ -193,7 +197,7 @@ def _clients_addresses(client: httpx.Client, url: Url, found: list[Member], has_
     """Return a load balancer's address if the servers' certificates have its name; otherwise every server's own."""
     every = [authority(member.host, member.port) for member in found]
     host, port = url.hosts[0]
-    if is_a_member(host, port, found):
+    if is_a_members_own_address(host, port, found):
         return every
     must_try_the_name = url.scheme == "https" and not has_name
     for server in every if must_try_the_name else ():
@@ -218,12 +222,12 @@ def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
 
 def _variable(prefixes: tuple[str, ...], name: str) -> str:
     """Return the name of the first variable with one of these prefixes that is set; empty if none is."""
-    return next((f"{prefix}_{name}" for prefix in prefixes if f"{prefix}_{name}" in CALLERS), "")
+    return next((f"{prefix}_{name}" for prefix in prefixes if f"{prefix}_{name}" in CALLERS_ENVIRONMENT), "")
 
 
 def _setting(prefixes: tuple[str, ...], name: str) -> str:
     """Return that variable's value."""
-    return CALLERS.get(_variable(prefixes, name), "")
+    return CALLERS_ENVIRONMENT.get(_variable(prefixes, name), "")
 
 
 def _host_and_port(address: str) -> tuple[str, int]:

@@ -162,9 +162,9 @@ def read_seal_or_error(vault: Vault, entrance: Instance) -> Any:
         return one_line(error)
 
 
-def read_certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | None:
+def read_certificate(vault: Vault, server: Instance) -> certificate_rule.ServerCertificate | None:
     host = vault.asks(vault.known).host
-    return certificate_rule.presented(server, vault.service.ca_file, host) if host else None
+    return certificate_rule.fetch_certificate(server, vault.service.ca_file, host) if host else None
 
 
 def _read_with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar, Self
 
-from chaosblink.clients.spec import Route, Spec, secret
-from chaosblink.components import names
+from chaosblink.clients.spec import Route, Spec, read_secret_file
+from chaosblink.components import dns_cache
 from chaosblink.instances import HOST_LIST_SETTING, Service, split_hosts
 
 
@@ -37,7 +37,7 @@ class VaultRoute(Route):
     def at(self, address: str, port: int) -> Self:
         """Return the route to one host or server, with the name that its certificate must have."""
         service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
-        host = names.certified(service, address, port, self.host)
+        host = dns_cache.certificate_name(service, address, port, self.host)
         return replace(self, address=address, port=port, host=host, listed=False)
 
     def ways(self) -> list[Self]:
@@ -46,7 +46,7 @@ class VaultRoute(Route):
 
     def role(self) -> dict[str, str]:
         """Return what an AppRole's login takes."""
-        return {"role_id": secret(self.role_id_file), "secret_id": secret(self.secret_id_file)}
+        return {"role_id": read_secret_file(self.role_id_file), "secret_id": read_secret_file(self.secret_id_file)}
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:

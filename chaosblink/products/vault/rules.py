@@ -32,7 +32,7 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
-from chaosblink.discovery.members import is_tied_to
+from chaosblink.discovery.members import clients_are_pinned_to
 from chaosblink.instances import authority
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood
@@ -188,7 +188,7 @@ def service(servers: Servers) -> Found:
     entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
     own = {(server.address, server.port) for server in servers.answers}
     proxies = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
-    if is_tied_to(leader, entrances):
+    if clients_are_pinned_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
     elif proxies or not entrances:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")

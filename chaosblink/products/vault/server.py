@@ -18,9 +18,9 @@ from urllib.parse import urlsplit
 
 from chaosblink.components.advice import Advice
 from chaosblink.components.questions import Answer, Ask, Http, Known, Page, Position
-from chaosblink.components.server import Findings, Redundancy, Server
+from chaosblink.components.server import Redundancy, RedundancyFindings, Server
 from chaosblink.components.signs import Signs
-from chaosblink.components.waits import LEADER, Wait
+from chaosblink.components.waits import LEADER_STAGE, FailoverWait
 from chaosblink.history import STAGE_DETECTED, STAGE_FIRST_WRITE, STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import Instance, one_line
 from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT_PATH, CONFIGURATION_PATH, RAFT_PATH
@@ -103,7 +103,7 @@ class Vault(Server):
                     return replace(answer, attached=True, trouble="")
         return answer
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """Return what is wrong with the standbys; `led` maps the leader to them.
 
         With an administrator, every server must be a voter that Raft's autopilot calls healthy.
@@ -115,13 +115,13 @@ class Vault(Server):
             state = self.request(leader, AUTOPILOT_PATH, self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
             self._token = ""  # it may have expired, so log in again next time
-            return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
+            return RedundancyFindings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
         ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
         redundancy = _check_voters(state, [ids.get(server.name, server.name) for server in self.instances()])
-        return Findings([] if redundancy.ok else [redundancy.why], redundancy.why)
+        return RedundancyFindings([] if redundancy.ok else [redundancy.why], redundancy.why)
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
         [leader] = [server for server, answer in self.answers().items() if answer.role == self.leading]
         token = self.service.value(ADMIN_TOKEN) or self.service.value("token")
@@ -159,11 +159,11 @@ USUAL_MULTIPLIER = 5
 """Raft's timeouts are 1 s times `performance_multiplier`, and 0 means this."""
 
 
-def raft_wait(timeout_ms: float) -> Wait:
+def raft_wait(timeout_ms: float) -> FailoverWait:
     """Return the wait for a silent leader: up to three heartbeat timeouts, at random, and a second election."""
     says = f"Raft waits {timeout_ms / 1000:g} to {3 * timeout_ms / 1000:g} s for its leader"
-    return Wait(
-        LEADER,
+    return FailoverWait(
+        LEADER_STAGE,
         least_ms=0.9 * timeout_ms,
         most_ms=3 * timeout_ms,
         says=says,

@@ -19,10 +19,10 @@ import httpx
 import tenacity
 
 from chaosblink.clients.connections import Path
-from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Obstacle, Settings, Store, Write
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
+from chaosblink.clients.stores.store import Concern, LockedOut, Obstacle, RunRequirements, Settings, Store, Write
 from chaosblink.components import https
-from chaosblink.components.server import PATIENCE_S
+from chaosblink.components.server import REPLY_TIMEOUT_S
 from chaosblink.history import PATIENT_DIRECT, client_kind_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
@@ -82,7 +82,7 @@ class Vault(Store):
 
     def _log_in(self, leader: Instance) -> str:
         if self._route.token_file:
-            return secret(self._route.token_file)
+            return read_secret_file(self._route.token_file)
         with self._connect(leader) as link:
             answer = link.post("/v1/auth/approle/login", json=self._route.role()).raise_for_status()
         return str(answer.json()["auth"]["client_token"])
@@ -135,7 +135,7 @@ class Vault(Store):
         """Return the leader behind the clients' address if it is none of the listed servers, and stays the same."""
         self._token = self._log_in(service)
         with self._connect_with_token(service) as link:
-            if link.request("LIST", self._folder, timeout=PATIENCE_S).status_code == 403:
+            if link.request("LIST", self._folder, timeout=REPLY_TIMEOUT_S).status_code == 403:
                 raise LockedOut("Vault no longer accepts our token; keep the current one in a `file:`, or use another")
         address = self._leader_status(service)["leader_address"]
         for listed in self.servers:
@@ -147,14 +147,14 @@ class Vault(Store):
 
     def _leader_status(self, instance: Instance) -> dict[str, Any]:
         with self._connect(instance) as link:
-            status = link.get("/v1/sys/leader", timeout=PATIENCE_S).raise_for_status().json()
+            status = link.get("/v1/sys/leader", timeout=REPLY_TIMEOUT_S).raise_for_status().json()
         return {"is_self": False, "leader_address": "", **status}
 
     def version(self, instance: Instance) -> str:
         with self._connect(instance) as link:
             return str(link.get("/v1/sys/seal-status").json()["version"])
 
-    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+    def concerns(self, leader: Instance, demand: RunRequirements) -> Iterator[Concern]:
         """Yield what speaks against a run with this token and this engine."""
         self._token = self._log_in(leader)
         with self._connect_with_token(leader) as link:
@@ -175,7 +175,7 @@ class Vault(Store):
         route = self._route
         if not route.token_file:
             return False
-        self._token = secret(route.token_file)
+        self._token = read_secret_file(route.token_file)
         *earlier, last = route.ways()
         for host_route in earlier:
             with contextlib.suppress(httpx.HTTPError, Answered):
@@ -189,7 +189,7 @@ class Vault(Store):
         with self._connect_with_token(
             replace(self.servers[0], address=host_route.address, port=host_route.port)
         ) as link:
-            link.timeout = httpx.Timeout(PATIENCE_S)
+            link.timeout = httpx.Timeout(REPLY_TIMEOUT_S)
             return vault_check.renew_if_due(link)
 
     def check(self, leader: Instance) -> None:

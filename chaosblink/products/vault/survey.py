@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 import httpx
 
 from chaosblink.components.questions import Http
-from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Members, ProposedValue, RunningServers, Told
 from chaosblink.instances import Instance, authority, instance_at
 from chaosblink.products.vault.api import ADMIN_TOKEN, RAFT_PATH, seal_type
 
@@ -49,7 +49,7 @@ def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
         "vault",
         cluster=str(seal.get("cluster_id", "")),
         leads=not seal["sealed"],  # a standby passes writes on
-        settings={"host": Guess(host, "a guess: a name that is in every server's certificate")} if host else {},
+        settings={"host": ProposedValue(host, "a guess: a name that is in every server's certificate")} if host else {},
         unsupported=_why_no_failover(seal, leader),
         line=UNSEAL_LINE if seal_type(seal) == "shamir" else "",
         note="it is sealed: unseal it" if seal["sealed"] else "",

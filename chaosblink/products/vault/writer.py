@@ -2,8 +2,8 @@
 
 A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
 After an error, `verdict` decides between `fail`, if nothing can have been stored, and `unknown`. A *way* is the route
-to one of the hosts that the user has listed for clients. `Search` stays with a way until it fails, and `Kept` is a pool
-of connections. The run's `Spec` has the servers' addresses and the accounts.
+to one of the hosts that the user has listed for clients. `HostSearch` stays with a way until it fails, and `Kept` is a
+pool of connections. The run's `Spec` has the servers' addresses and the accounts.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Pool, Refused, judge
-from chaosblink.clients.https import session, trust
-from chaosblink.clients.prober import RETRY_AFTER_S
-from chaosblink.clients.search import Search
-from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.components import names
+from chaosblink.clients.https import context_trusting, session
+from chaosblink.clients.prober import RECONNECT_AFTER_S
+from chaosblink.clients.search import HostSearch
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
+from chaosblink.components import dns_cache
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
 from chaosblink.instances import authority, split_hosts
@@ -95,7 +95,7 @@ def secrets_folder(run: str) -> str:
 async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
     """Return a token for the AppRole files; `ErrorStatus` or an aiohttp error on failure."""
     if route.token_file:
-        return secret(route.token_file)
+        return read_secret_file(route.token_file)
     async with client.post(
         api_url(route, "auth/approle/login"), json=route.role(), **_tls_name_option(route)
     ) as answer:
@@ -112,13 +112,13 @@ def newer_token(route: VaultRoute, refused: str) -> str:
 def api_url(route: VaultRoute, path: str, port: int = 0) -> str:
     """Return the URL of an API path under the route's host name, at the route's port unless another is given."""
     # aiohttp connects to an address in a URL without asking its resolver
-    host = route.address if names.is_address(route.host) and "," not in route.address else route.host
+    host = route.address if dns_cache.is_ip_address(route.host) and "," not in route.address else route.host
     return f"{'https' if route.ca_file else 'http'}://{authority(host, port or route.port)}/v1/{path}"
 
 
 def _tls_name_option(route: VaultRoute) -> dict[str, Any]:
     """Return the argument with which a request demands a certificate for an address that its URL does not have."""
-    return {"server_hostname": route.host} if route.ca_file and names.is_address(route.host) else {}
+    return {"server_hostname": route.host} if route.ca_file and dns_cache.is_ip_address(route.host) else {}
 
 
 class VaultPath:
@@ -135,9 +135,9 @@ class VaultPath:
         self._limit = path.connections
         self._folder = f"{self._route.mount}/data/{secrets_folder(spec.run)}/"
         self._token = ""
-        self._search = Search(self._route.ways())
+        self._search = HostSearch(self._route.ways())
         self._clients: dict[VaultRoute, aiohttp.ClientSession] = {}
-        names.prepare(*(host for host, _ in split_hosts(self._route.address)))
+        dns_cache.preload(*(host for host, _ in split_hosts(self._route.address)))
 
     async def open(self) -> None:
         """Log in once, because a token survives a change of leader."""
@@ -160,7 +160,7 @@ class VaultPath:
             await self._write(self._clients[way], attempt, way)
 
     def _session(self, address: str, limit: int) -> aiohttp.ClientSession:
-        context = trust(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
+        context = context_trusting(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
         return session(address, context, limit, self._fresh)
 
     async def _write(
@@ -182,7 +182,7 @@ class VaultPath:
                 await self._write(client, attempt, way, direct)
                 return
             if not 200 <= answer.status < 300:
-                attempt.said = quotes.safe(_server_message(body), [headers.get("X-Vault-Token", "")])
+                attempt.said = quotes.without_secrets(_server_message(body), [headers.get("X-Vault-Token", "")])
                 raise ErrorStatus(answer.status)
             attempt.server = answer.headers.get("X-Vault-Raft-Node-ID", answer.headers.get("X-Served-By", ""))
 
@@ -201,7 +201,7 @@ class DirectVault(VaultPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._kept = Pool(self._find_leader, path.connections, RETRY_AFTER_S, full=True)
+        self._kept = Pool(self._find_leader, path.connections, RECONNECT_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write the attempt's id as a new secret, and search for the leader again after any error."""
@@ -224,7 +224,7 @@ class DirectVault(VaultPath):
 
     async def _find_leader(self) -> tuple[aiohttp.ClientSession, VaultRoute]:
         """Return an open session at the server that says it leads, and the route to it."""
-        for server in self._spec.of("vault"):
+        for server in self._spec.instances_of("vault"):
             way = self._route.at(server.address, server.port)
             async with contextlib.AsyncExitStack() as unused:
                 client = await unused.enter_async_context(self._session(server.address, limit=1))

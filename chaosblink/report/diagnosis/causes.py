@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from chaosblink.components.advice import Likely
+from chaosblink.components.advice import LikelyCause
 from chaosblink.history import LOCUST_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names, seconds
@@ -129,7 +129,7 @@ def _add_advice(diagnosis: Diagnosis, advice: list[str]) -> Diagnosis:
 
 def _cause_and_fixes(advice: str) -> list[str]:
     """Split advice into its cause and its fixes. In a plug-in's plain text, the first sentence is the cause."""
-    if isinstance(advice, Likely):
+    if isinstance(advice, LikelyCause):
         return advice.parts
     return re.split(r"(?<=\.) ", advice, maxsplit=1)
 

@@ -4,9 +4,9 @@ The report shows this for the worst round (one injection) of a fault. The outage
 of the round's `Course`: we undid the fault, a server led, it acknowledged a write, the proxy followed. All times are
 ms after the fault.
 
-A `Wait` is a delay that follows from a server's settings, such as a failure detector's timeout. A stage is "explained"
-if such a wait fits its length, and only then are the settings named. A path is one measuring client, and a stock
-client is a client library with its default settings.
+A `FailoverWait` is a delay that follows from a server's settings, such as a failure detector's timeout. A stage is
+"explained" if such a wait fits its length, and only then are the settings named. A path is one measuring client, and a
+stock client is a client library with its default settings.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
+from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, STAGE_OVERHEAD_MS, WRITES_STAGE, FailoverWait
 from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import EACH, Downtime, RoundDowntime
@@ -24,7 +24,7 @@ from chaosblink.report.rounds.recovery import BRIEF_MS, Course
 from chaosblink.report.wording import class_of
 
 CLIENTS, FAULT, OTHER = "clients", "fault", "other"
-"""The stages without a `Wait`: the clients' pools or the application, the fault's own length, and all the rest."""
+"""The stages without a `FailoverWait`: the clients' pools or the application, the fault's length, and the rest."""
 SHORTEST_MS = 150.0
 """A shorter stage counts to the one before it, because the probers are hardly more precise."""
 _ROUNDING_MS = 100
@@ -80,8 +80,8 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]
     stages = [_find_cause(stage, course) for stage in _stages(worst)]
     sentences = [divided(worst, stages)]
     sentences += [f"{stage.cause}{_in_brackets(stage.settings)}." for stage in stages if stage.cause]
-    failover_is_unexplained = any(stage.unexplained and stage.stage == LEADER for stage in stages)
-    if failover_is_unexplained and not _waits(course, LEADER) and not course.planned:
+    failover_is_unexplained = any(stage.unexplained and stage.stage == LEADER_STAGE for stage in stages)
+    if failover_is_unexplained and not _waits(course, LEADER_STAGE) and not course.planned:
         sentences.append(NOT_READ)
     client, client_ms = course.slowest_stock_client
     extra_ms = client_ms - worst.ms
@@ -192,14 +192,14 @@ def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Mil
     if leader_ms is None:
         return [fault_ended]
 
-    proxy = next((wait.proxy for wait in _waits(course, PROXY) if wait.proxy), "")
+    proxy = next((wait.proxy for wait in _waits(course, PROXY_STAGE) if wait.proxy), "")
     proxy_words = f"until {proxy} followed" if proxy else "until new connections reached it"
     clients = "the application" if is_application else "the clients' pools"
     return [
         fault_ended,
-        _Milestone(LEADER, leader_ms, _leader_words(course)),
-        _Milestone(WRITES, course.accepted_ms, "until it acknowledged a write"),
-        _Milestone(PROXY, course.followed_ms, proxy_words),
+        _Milestone(LEADER_STAGE, leader_ms, _leader_words(course)),
+        _Milestone(WRITES_STAGE, course.accepted_ms, "until it acknowledged a write"),
+        _Milestone(PROXY_STAGE, course.followed_ms, proxy_words),
         _Milestone(CLIENTS, None if course.followed_ms is None else back_ms, f"until {clients} followed"),
     ]
 
@@ -225,14 +225,14 @@ def _rest(worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_m
     return OutageStage(OTHER, start_ms, end_ms, words, unexplained=True)
 
 
-def _waits(course: Course, stage: str) -> list[Wait]:
+def _waits(course: Course, stage: str) -> list[FailoverWait]:
     """Return the waits that the servers' settings impose on a stage after this round's fault."""
     return [wait for wait in course.waits if wait.stage == stage and wait.follows(course.fault, course.traits)]
 
 
-def _wait_beyond_fault(stage: OutageStage, course: Course) -> Wait | None:
+def _wait_beyond_fault(stage: OutageStage, course: Course) -> FailoverWait | None:
     """Return the wait that prevented a failover, because it is longer than we kept the fault in place."""
-    waits = _waits(course, LEADER)
+    waits = _waits(course, LEADER_STAGE)
     we_awaited_failover = course.leader_was_hit and course.sudden and course.held
     if stage.stage != FAULT or not we_awaited_failover or not waits:
         return None
@@ -248,21 +248,21 @@ def _find_cause(stage: OutageStage, course: Course) -> OutageStage:
 
     # Two kinds of stage need no cause: the time in which we had frozen the leader, and a brief one.
     leader_was_frozen = course.traits.freezes and course.restarted and stage.end_ms <= (course.undone_ms or 0)
-    is_switchover = course.planned and stage.stage == LEADER
-    is_brief = stage.ms < (WORK_MS if is_switchover else BRIEF_MS)
+    is_switchover = course.planned and stage.stage == LEADER_STAGE
+    is_brief = stage.ms < (STAGE_OVERHEAD_MS if is_switchover else BRIEF_MS)
     return replace(stage, unexplained=False) if leader_was_frozen or is_brief else stage
 
 
-def _can_have_occurred(wait: Wait, stage: OutageStage, course: Course) -> bool:
+def _can_have_occurred(wait: FailoverWait, stage: OutageStage, course: Course) -> bool:
     """Return whether the servers can have gone through this wait in this stage, whatever its length."""
     undone_meanwhile = (course.undone_ms or math.inf) < stage.end_ms
     if course.restarted or undone_meanwhile:  # the old leader's return or our undo may have ended the stage
         return False
-    detects_lost_leader = wait.stage == LEADER or wait.from_fault
+    detects_lost_leader = wait.stage == LEADER_STAGE or wait.from_fault
     if not detects_lost_leader:
         return True
     if course.planned or not course.leader_was_hit:
         return False
     if wait.only_if_sudden and not course.sudden:
         return False
-    return wait.stage == LEADER or stage.ms >= BRIEF_MS
+    return wait.stage == LEADER_STAGE or stage.ms >= BRIEF_MS

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from chaosblink.components.waits import LEADER
+from chaosblink.components.waits import LEADER_STAGE
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import seconds
@@ -179,7 +179,9 @@ def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     if not stalls:
         return
     longest = seconds(max(milliseconds(ended - one.recorded.hit_at) for one, ended in stalls))
-    names = dict.fromkeys(name for wait in rounds[0].course.waits if wait.stage == LEADER for name in wait.settings)
+    names = dict.fromkeys(
+        name for wait in rounds[0].course.waits if wait.stage == LEADER_STAGE for name in wait.settings
+    )
     timeout = f"timeout ({', '.join(names)})" if names else "timeout"
     if any(one.course.leader and not one.course.restarted for one in rounds):
         lesson = f", and was replaced when its {timeout} ran out."

@@ -24,7 +24,7 @@ from chaosblink.report.overview.single_points import SinglePoints, single_points
 from chaosblink.report.rounds.figures import ExperimentFigures
 from chaosblink.report.wording import counted, sentence, title
 from chaosblink.system import version
-from chaosblink.system.subject import shortened
+from chaosblink.system.subject import abbreviate_commit
 
 _LISTED = 20
 """The most names that are listed for one reason why they were not run."""
@@ -145,8 +145,8 @@ def _coverage(judged: JudgedRun) -> Coverage:
 def headline(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
-    tested = [f"tested {shortened(summary.subject)}"] if summary.subject else []
-    ours = "from a package" if summary.commit == version.UNKNOWN else f"commit {summary.commit}"
+    tested = [f"tested {abbreviate_commit(summary.subject)}"] if summary.subject else []
+    ours = "from a package" if summary.commit == version.UNKNOWN_COMMIT else f"commit {summary.commit}"
     if summary.commit and summary.subject.startswith(summary.commit):
         ours = "from the same commit"
     return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]

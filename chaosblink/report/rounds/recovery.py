@@ -15,8 +15,8 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
-from chaosblink.components.other_servers import SERVERS
-from chaosblink.components.waits import Wait
+from chaosblink.components.other_servers import SERVERS_KEY
+from chaosblink.components.waits import FailoverWait
 from chaosblink.history import PATIENT_DIRECT, client_kind_of, store_of
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
@@ -53,7 +53,7 @@ class Course:
     """When we ended the fault."""
     slowest_stock_client: tuple[str, float] = ("", 0.0)
     """Its name, and the ms of its outage."""
-    waits: tuple[Wait, ...] = ()
+    waits: tuple[FailoverWait, ...] = ()
     """The delays that follow from the servers' settings, such as a failure detector's timeout."""
     fault: str = ""
     """The name of the first fault."""
@@ -73,7 +73,7 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     if stages is None:
         return Course()
     # A fault for any server names no store. If it hit exactly one leader, follow the failover of that one's component.
-    if recorded.led == SERVERS and len(components := _led_by_victims(recorded)) == 1:
+    if recorded.led == SERVERS_KEY and len(components := _led_by_victims(recorded)) == 1:
         narrowed = replace(recorded, settings=recorded.settings | {"led": components[0]})
         return course(narrowed, recovery_of(narrowed))
 
@@ -104,10 +104,10 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     )
 
 
-def _waits(recorded: Round) -> tuple[Wait, ...]:
+def _waits(recorded: Round) -> tuple[FailoverWait, ...]:
     """Return the recorded waits that apply to the component that failed over; none if they cannot be read."""
     try:
-        waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])
+        waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[FailoverWait, ...])
     except msgspec.ValidationError:
         return ()
     return tuple(wait for wait in waits if wait.component in ("", recorded.led))

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from chaosblink.components import LEADING
+from chaosblink.components import LEADER_ROLES
 from chaosblink.history import LOCUST_PATH, Event, Operation
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.logins import PATH, logins
@@ -163,7 +163,7 @@ def _changes(recorded: Round) -> Iterator[_Change]:
 def _was_leader(recorded: Round, server: str) -> bool:
     """Return whether a server was a leader at some time before the fault."""
     before = (each.data for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at)
-    return any(each.get("instance") == server and each.get("role") in LEADING for each in before)
+    return any(each.get("instance") == server and each.get("role") in LEADER_ROLES for each in before)
 
 
 def _observed(server: str, events: list[Event], t0: int, is_victim: bool) -> Iterator[_Change]:
@@ -178,6 +178,6 @@ def _observed(server: str, events: list[Event], t0: int, is_victim: bool) -> Ite
             role = reported_role
             arrival = _RETURNED
         elif role and (event.data.get("down") or (is_victim and event.at > t0)):
-            if role not in LEADING:
+            if role not in LEADER_ROLES:
                 yield _Change(event.at, server, _LEFT)
             role = ""

@@ -49,7 +49,7 @@ class ChartTarget(Target):
             facts["records"] = list(ADDED)
         return facts
 
-    def lighter(self) -> str:
+    def option_for_fewer_servers(self) -> str:
         """Return the option that makes the platform lighter by leaving out its optional parts; empty without any."""
         parts = [
             f"{part}.enabled=false" for part in capacity.OPTIONAL_PARTS if self.settings.get(part, {}).get("enabled")

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import for_tools
-from chaosblink.system.helm import KUBERNETES, call, error_line, find
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.environment import tool_environment
+from chaosblink.system.helm import KUBERNETES_VERSION, error_line, find_helm, run_to_end
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 Values = dict[str, Any]
 MIN_MAJOR_VERSION = 4
@@ -34,11 +34,11 @@ class HelmError(PlatformError):
 @cache
 def helm_path() -> str:
     """Return the path of Helm 4, from PATH or from kind's cache; PlatformError if there is none."""
-    if path := find(lambda major: major >= MIN_MAJOR_VERSION):
+    if path := find_helm(lambda major: major >= MIN_MAJOR_VERSION):
         return path
     raise PlatformError(
         f"missing program: helm {MIN_MAJOR_VERSION} or later; put it on PATH (helm.sh/docs/intro/install), "
-        f"or run {PLATFORM}/kind/helm.sh"
+        f"or run {PLATFORM_FOLDER}/kind/helm.sh"
     )
 
 
@@ -51,7 +51,7 @@ def run(
     """
     command = [path or helm_path(), *arguments, *([] if values is None else ["--values=-"])]
     variables = {
-        name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING_VARIABLE_PREFIXES)
+        name: value for name, value in tool_environment().items() if not name.startswith(REDIRECTING_VARIABLE_PREFIXES)
     }
 
     def let_it_end(helm: subprocess.Popen[str]) -> None:
@@ -62,7 +62,7 @@ def run(
 
     stdin = json.dumps(values, ensure_ascii=False)
     # Helm gets its own session, so that Ctrl-C in the terminal cannot stop it in the middle of a rollback.
-    done = call(command, stdin, variables, meanwhile, let_it_end, own_session=True)
+    done = run_to_end(command, stdin, variables, meanwhile, let_it_end, own_session=True)
     if done.returncode:
         raise HelmError(error_line(done.stderr) or f"helm ended with {done.returncode}")
     return done.stdout
@@ -70,7 +70,7 @@ def run(
 
 def render(chart: Path, values: Values, name: str, namespace: str, check_schema: bool = False) -> dict[str, str]:
     """Return the YAML of each template that yields objects, by a path such as `blinkchamber/templates/vault.yaml`."""
-    options = [f"--namespace={namespace}", f"--kube-version={KUBERNETES}"]
+    options = [f"--namespace={namespace}", f"--kube-version={KUBERNETES_VERSION}"]
     if not check_schema:
         options.append("--skip-schema-validation")
     output = run("template", name, chart, *options, values=values)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from chaosblink.system.locations import PLATFORM, ROOT
+from chaosblink.system.locations import PLATFORM_FOLDER, ROOT
 
-CHART = PLATFORM / "chart"
+CHART = PLATFORM_FOLDER / "chart"
 SUITES = ROOT / "suites"
 SCRIPTS = ROOT / "scripts"

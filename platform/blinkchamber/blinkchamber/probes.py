@@ -17,7 +17,7 @@ from blinkchamber.backups.restore import RESTORED_SERVER_PORTS, Backups, read_re
 from blinkchamber.cluster import placement
 from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import errors_fail_activity
-from chaosblink.clients.final_reads import stores
+from chaosblink.clients.final_reads import readable_stores
 from chaosblink.clients.spec import read_spec
 from chaosblink.history import append_records
 from chaosblink.injection.round_timeline import ROUND_VARIABLE, add_event
@@ -78,7 +78,7 @@ def restored() -> dict[str, float]:
                 add_event("restored", {"store": store, "seconds": seconds[store]})
             if folder:
                 spec = read_spec(Path(folder) / WORKLOAD)
-                reads = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
+                reads = [read_restored(spec, store, backups.server(store)) for store in readable_stores(spec)]
                 append_records(Path(folder) / RESTORED, reads)
     return seconds
 

@@ -6,11 +6,11 @@ program of ours that replaces a product, such as ZITADEL.
 
 from typing import Any
 
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
-PROMISES = PLATFORM / "promises.yaml"
-DESCRIPTION = PLATFORM / "description.yaml"
-MAINTENANCE = PLATFORM / "maintenance.yaml"
+PROMISES = PLATFORM_FOLDER / "promises.yaml"
+DESCRIPTION = PLATFORM_FOLDER / "description.yaml"
+MAINTENANCE = PLATFORM_FOLDER / "maintenance.yaml"
 FAILOVER_SCRIPTS = "Failover scripts"
 SCRIPTS = {FAILOVER_SCRIPTS: "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"}
 """Their entry among the stand-ins. Only runs with equal entries can be combined, so the report's text is in WORDS."""

@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from chaosblink.history import OTHER_PROGRAMS, Event
 from chaosblink.observer import machine
-from chaosblink.observer.processes import TICK_S, Process, ProcessTable
-from chaosblink.observer.spec import ObserverSpec, Processes
-from chaosblink.system.processes import since_boot
+from chaosblink.observer.processes import CLOCK_TICK_S, Process, ProcessTable
+from chaosblink.observer.spec import ObserverSpec, ProcessLocation
+from chaosblink.system.processes import seconds_since_boot
 
-COUNTED_STAT_FIELDS = (0, 1, 2, machine.STEAL)
+COUNTED_STAT_FIELDS = (0, 1, 2, machine.STEAL_FIELD)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
 MAX_LOST_CPU_S = 0.1
 """The CPU time that may vanish from a sample: processes that end with their parent may not pass theirs on to anyone."""
@@ -48,7 +48,7 @@ class CpuSampler:
     `rss` counts memory that processes share once for each of them.
     """
 
-    def __init__(self, sources: Mapping[str, Processes]) -> None:
+    def __init__(self, sources: Mapping[str, ProcessLocation]) -> None:
         """`sources` tells for each instance where its processes are found."""
         self._namespaces = {_inode(source.netns): name for name, source in sources.items() if source.netns}
         self._directories = {f"{source.directory}/": name for name, source in sources.items() if source.directory}
@@ -85,7 +85,7 @@ class CpuSampler:
         identity = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
         # It leaves both when it exits, but its CPU time still belongs to its instance.
-        age_s = since_boot() - process.started * TICK_S
+        age_s = seconds_since_boot() - process.started * CLOCK_TICK_S
         if identity not in self._owners or age_s < 2:
             owner = self._by_namespace(process.pid) or self._by_directory(process.pid)
             self._owners[identity] = owner or self._owners.get(identity)
@@ -136,7 +136,7 @@ class OthersSampler:
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
         """Return one `cpu` event of `others`, or none the first time; `members` are the pids of each instance."""
         now = time.monotonic_ns()
-        machine_s = machine.busy_s(*COUNTED_STAT_FIELDS)
+        machine_s = machine.cpu_seconds_since_boot(*COUNTED_STAT_FIELDS)
         servers = {pid for pids in members.values() for pid in pids}
         own_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
         own_s["run"] = sum(
@@ -152,11 +152,13 @@ class OthersSampler:
         if not previous:
             return []
         used_s = {name: total - previous.own_s.get(name, total) for name, total in own_s.items()}
-        if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -TICK_S for name in members):
+        if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -CLOCK_TICK_S for name in members):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
         return [
-            Event(now, "cpu", {"instance": OTHER_PROGRAMS, "rss": 0, **machine.share(others_s, now - previous.at_ns)})
+            Event(
+                now, "cpu", {"instance": OTHER_PROGRAMS, "rss": 0, **machine.cpu_usage(others_s, now - previous.at_ns)}
+            )
         ]
 
     def _is_of_run(self, process: Process, processes: Mapping[int, Process]) -> bool:

@@ -23,7 +23,7 @@ from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest, 
 from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 
@@ -40,7 +40,9 @@ def vault() -> Iterator[ScratchVault]:
         secrets, files = server.folder / "given", CHART / "files" / "vault"
         secret_files.create(secrets, ["zitadel-password", "redis-password", "vault-clients-password"])
         places = {"SECRETS": secrets, "SETUP_DIR": secrets, "FILES": files, "TLS": server.ca_file.parent}
-        variables = minimal(PEERS=f"vault-0={server.address}", **{name: str(path) for name, path in places.items()})
+        variables = server_environment(
+            PEERS=f"vault-0={server.address}", **{name: str(path) for name, path in places.items()}
+        )
         subprocess.run([files / "setup.sh"], env=variables, check=True, timeout=120)
         yield server
 

@@ -27,7 +27,7 @@ from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.system import environment
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from chaosblink.system.text_files import FileError
 from chaosblink.system.yaml_files import read_yaml
 
@@ -128,7 +128,7 @@ def report(name: str, experiments: list[str], folders: list[Path]) -> list[str]:
     """Combine a store's runs into one report, and return its surprises."""
     if not folders:
         return [f"{each}: no run could start" for each in experiments]
-    into = RUNS / f"{datetime.now():%Y%m%d-%H%M%S}-{name}"
+    into = RUNS_FOLDER / f"{datetime.now():%Y%m%d-%H%M%S}-{name}"
     subprocess.run(["chaosblink", "combine", *folders, "--into", into, *(f"--expect={each}" for each in experiments)])
     if not into.exists():
         return [f"{name}: the runs could not be combined"]
@@ -186,5 +186,5 @@ def main(
 
 
 if __name__ == "__main__":
-    environment.isolate()
+    environment.drop_foreign_variables()
     main()

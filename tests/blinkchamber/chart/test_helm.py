@@ -10,7 +10,7 @@ from blinkchamber.chart.helm_syntax import parse_file, parse_set
 from chaosblink.conformance.charts.reading import read_chart
 from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.instances import PlatformError
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 from chaosblink.waiting import until
 
 SETS = r"a.b=1,c[1]=x,c[2].d=-5,e={y,2,null},f=,g=007,h=1.5,i=TRUE,j\.k=l\,m=n,o[0][1]=p,q=99999999999999999999,r={}"
@@ -93,6 +93,6 @@ def test_ctrl_c_ends_an_installation_and_waits_for_helm(stand_in, tmp_path):
 
 @pytest.mark.usefixtures("has_helm")
 def test_reading_our_own_chart_finds_no_obstacle() -> None:
-    found = read_chart(Chart(str(PLATFORM / "chart"), release="blinkchamber", namespace="blinkchamber"))
+    found = read_chart(Chart(str(PLATFORM_FOLDER / "chart"), release="blinkchamber", namespace="blinkchamber"))
     assert {each.rule: each.why for each in found.results if each.status in ("fail", "unknown")} == {}
     assert "StatefulSet vault" in found.servers

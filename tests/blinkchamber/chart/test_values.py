@@ -8,7 +8,7 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.locations import CHART
-from chaosblink.system.helm import KUBERNETES
+from chaosblink.system.helm import KUBERNETES_VERSION
 from tests.support.chart.objects import Objects, Render, container, env, named, pod_templates
 
 
@@ -25,7 +25,7 @@ def names(peers: str) -> list[str]:
 
 @pytest.mark.usefixtures("has_helm")
 def test_lint_finds_nothing() -> None:
-    report = helm.run("lint", CHART, "--strict", "--namespace=blinkchamber", f"--kube-version={KUBERNETES}")
+    report = helm.run("lint", CHART, "--strict", "--namespace=blinkchamber", f"--kube-version={KUBERNETES_VERSION}")
     assert "1 chart(s) linted, 0 chart(s) failed" in report
     assert "[WARNING]" not in report
 

@@ -16,7 +16,7 @@ from blinkchamber.cli import platform_commands
 from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from chaosblink.cli import main
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
     variables |= platform_commands._client_variables(instance, variables)
     done = subprocess.run(["sh", "-c", "redis-cli ping"], env=variables, capture_output=True, text=True, check=True)
     assert done.stdout == f"-h {instance.address} -p {instance.port} ping {password}\n"
-    assert variables["PATH"].startswith(f"{PLATFORM}/")
+    assert variables["PATH"].startswith(f"{PLATFORM_FOLDER}/")
 
 
 STARTS = """

@@ -14,7 +14,7 @@ import pytest
 
 from blinkchamber.clients.events import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Operation, read_operations
@@ -97,7 +97,7 @@ def probe(
     recorder = Recorder(Path(spec.folder), [PATH])
 
     async def run() -> None:
-        prober, stopping = Prober(path, path_of(spec, path), recorder, "p"), asyncio.Event()
+        prober, stopping = Prober(path, make_client(spec, path), recorder, "p"), asyncio.Event()
         running = asyncio.create_task(prober.run(time.monotonic_ns() - 150_000_000, stopping))
         await asyncio.sleep(0)  # the prober issues the events that are already due
         stopping.set()

@@ -37,7 +37,7 @@ def killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[str]:
     monkeypatch.setattr(move_to_worker, "inject", inject)
     monkeypatch.setattr(move_to_worker, "rollback", lambda _: [])
     healthy: Any = SimpleNamespace(redundant=lambda: SimpleNamespace(ok=True))
-    monkeypatch.setattr(move_to_worker.components, "of", lambda _target, _name: healthy)
+    monkeypatch.setattr(move_to_worker.components, "for_target", lambda _target, _name: healthy)
     return found
 
 

@@ -99,7 +99,7 @@ def test_the_edges_checks_are_read_from_its_configuration(target: ProcessTarget)
 
 def test_an_edge_without_checks_never_follows(target: ProcessTarget) -> None:
     target.settings["edge"]["env"]["EDGE_HEALTH_CHECKS"] = "false"
-    assert components.of(target, "identity").bound().ms == edge.NEVER_MS
+    assert components.for_target(target, "identity").bound().ms == edge.NEVER_MS
 
 
 def test_an_edge_configuration_without_intervals_is_an_error(target: ProcessTarget) -> None:
@@ -111,9 +111,9 @@ def test_an_edge_configuration_without_intervals_is_an_error(target: ProcessTarg
 @pytest.mark.parametrize("name", ["pgpool", "sentinel", "edge"])
 def test_a_component_without_its_own_promise_has_no_formula(target: ProcessTarget, name: str) -> None:
     with pytest.raises(PlatformError, match="no formula"):
-        components.of(target, name).bound()
+        components.for_target(target, name).bound()
 
 
 def test_an_unknown_component_is_an_error(target: ProcessTarget) -> None:
     with pytest.raises(PlatformError, match="no component is called 'mail'"):
-        components.of(target, "mail")
+        components.for_target(target, "mail")

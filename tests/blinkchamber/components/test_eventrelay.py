@@ -49,7 +49,7 @@ def relay(tmp_path: Path) -> Iterator[Make]:
         found = [instance(number, said or None) for number, said in enumerate(told)]
         target = ProcessTarget(tmp_path)
         target.instances = lambda *_: found
-        return components.of(target, "eventrelay")
+        return components.for_target(target, "eventrelay")
 
     yield make
     for server in servers:

@@ -26,9 +26,9 @@ def test_no_two_groups_of_instances_share_a_name_or_an_address() -> None:
 
 
 def test_the_selectors_know_exactly_the_leading_roles() -> None:
-    assert {"leader", "primary", "master"} == components.LEADING
+    assert {"leader", "primary", "master"} == components.LEADER_ROLES
 
 
 def test_components_name_the_same_stores_behind_them_as_earlier_rounds_assume() -> None:
-    assert {name: components.store_for(name) for name in STORE_BEHIND_COMPONENT} == STORE_BEHIND_COMPONENT
-    assert [components.store_for(name) for name in ("vault", "node")] == ["vault", "node"]
+    assert {name: components.store_served_by(name) for name in STORE_BEHIND_COMPONENT} == STORE_BEHIND_COMPONENT
+    assert [components.store_served_by(name) for name in ("vault", "node")] == ["vault", "node"]

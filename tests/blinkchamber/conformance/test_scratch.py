@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 
 from blinkchamber.conformance.scratch import ScratchProcess
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.waiting import until
 
 SCRIPT = "trap 'kill $!' TERM; sleep 300 & echo $!; wait"
@@ -31,7 +31,7 @@ def has_ended(pid: int) -> bool:
 
 
 def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
-    started = ScratchProcess(["sh", "-c", SCRIPT], tmp_path / "log", minimal())
+    started = ScratchProcess(["sh", "-c", SCRIPT], tmp_path / "log", server_environment())
     server = server_of(tmp_path / "log")
     started.stop()
     until(lambda: has_ended(server), 5, "the server is gone")
@@ -41,8 +41,8 @@ def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
 def test_it_ends_with_the_process_that_made_it(tmp_path: Path) -> None:
     maker = (
         "import pathlib, sys, time; from blinkchamber.conformance.scratch import ScratchProcess as Process;"
-        "from chaosblink.system.environment import minimal;"
-        "Process(['sh', '-c', sys.argv[1]], pathlib.Path(sys.argv[2]), minimal()); time.sleep(300)"
+        "from chaosblink.system.environment import server_environment;"
+        "Process(['sh', '-c', sys.argv[1]], pathlib.Path(sys.argv[2]), server_environment()); time.sleep(300)"
     )
     with subprocess.Popen([sys.executable, "-c", maker, SCRIPT, str(tmp_path / "log")]) as process:
         server = server_of(tmp_path / "log")

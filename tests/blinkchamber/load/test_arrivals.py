@@ -70,7 +70,13 @@ def arriving(folder: Path, *options: str, workers: Sequence[list[str]] = ()) -> 
     scene, account = Scene(folder), folder / "account"
     account.write_text(json.dumps({"username": "tester", "password": "example", "client_id": "shop"}))
     with serving(scene) as port, ExitStack() as started:
-        command = [sys.executable, str(locust.SCRIPT.with_name("alone.py")), "-f", str(locust.SCRIPT), "--headless"]
+        command = [
+            sys.executable,
+            str(locust.LOCUSTFILE.with_name("alone.py")),
+            "-f",
+            str(locust.LOCUSTFILE),
+            "--headless",
+        ]
         command += [f"--host=http://127.0.0.1:{port}", f"--logins={folder}/logins.jsonl", "--rate=30", "-t300"]
         told = {"LOGIN_ISSUER": ISSUER, "LOGIN_ACCOUNT_FILE": str(account)}
         scene.workers = [
@@ -106,7 +112,7 @@ def test_people_keep_arriving_and_each_one_is_accounted_for(tmp_path: Path) -> N
 
 @pytest.mark.long
 def test_workers_share_the_rate_and_all_end_when_one_dies(tmp_path: Path) -> None:
-    with arriving(tmp_path, "--users=2", "--spawn-rate=2", *locust.in_processes(2)) as scene:
+    with arriving(tmp_path, "--users=2", "--spawn-rate=2", *locust.worker_process_options(2)) as scene:
         dues = [each.due for each in scene.people(bool, 14)]
         processes = scene.processes()
         processes[-1].kill()
@@ -118,7 +124,7 @@ def test_workers_share_the_rate_and_all_end_when_one_dies(tmp_path: Path) -> Non
 
 @pytest.mark.long
 def test_separate_workers_get_the_rate_from_their_master(tmp_path: Path) -> None:
-    *_, host, port, master = locust.in_processes(2)
+    *_, host, port, master = locust.worker_process_options(2)
     options = ["--users=2", "--spawn-rate=2", "--master", "--expect-workers=2", "--together", host, port]
     with arriving(tmp_path, *options, workers=[["--worker", master]] * 2) as scene:
         dues = [each.due for each in scene.people(bool, 14)]

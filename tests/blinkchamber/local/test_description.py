@@ -9,7 +9,7 @@ from blinkchamber.chart.as_platform_file import platform_file_of
 from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms.file import platform_file
 
 SECRET = "never-printed"
@@ -17,7 +17,7 @@ SECRET = "never-printed"
 
 def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
-    monkeypatch.setenv(TRUSTED_CA, "")
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, "")
     (tmp_path / "own").mkdir()
     write_record(tmp_path / "own", Layout("own", load_values(), "127.18.9", False), "up")
 

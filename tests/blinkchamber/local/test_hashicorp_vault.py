@@ -15,7 +15,7 @@ from blinkchamber.chart import vault_program
 from blinkchamber.local.layout import load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 
 
 def program(folder: Path, version: str) -> Path:
@@ -54,7 +54,7 @@ def kms(folder: Path, key: bytes) -> Iterator[httpx.Client]:
     (folder / "seal-key").write_bytes(key)
     command = ["/usr/bin/python3", CHART / "files/kms/kms.py", "sh", "-c", "echo started; read line"]
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, cwd=folder, env=minimal(SECRETS="."), stdin=pipe, stdout=pipe) as server:
+    with subprocess.Popen(command, cwd=folder, env=server_environment(SECRETS="."), stdin=pipe, stdout=pipe) as server:
         assert server.stdout.readline() == b"started\n"
         assert not (folder / "kms.sock").stat().st_mode & 0o077
         transport = httpx.HTTPTransport(uds=str(folder / "kms.sock"))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.supervisor import Supervisor, write_supervisor_configuration
-from chaosblink.system.processes import started
+from chaosblink.system.processes import start_tick
 from chaosblink.waiting import until
 
 VALUE = """a"b' %(x)s %c $HOME `id` \\ , ; é"""
@@ -37,7 +37,7 @@ def test_supervisord_counts_as_gone_even_if_it_is_not_reaped(tmp_path: Path) -> 
             command = Path("/proc", until(pidfile.read_text, within=30, what="it runs").strip(), "cmdline")
             until(lambda: command.read_text().startswith("tail"), within=30, what="its exec is complete")
             Supervisor(tmp_path).kill()
-            assert started(int(pidfile.read_text())) is None
+            assert start_tick(int(pidfile.read_text())) is None
         finally:
             parent.kill()
 

@@ -19,7 +19,7 @@ from blinkchamber.chart import vault_download as download
 from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import apply_overrides, with_chart_defaults
 from chaosblink.platforms import PlatformError
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from tests.support.claims import free_port
 
 PROGRAM = b"#!/bin/sh\necho Vault v2.0.1\n"
@@ -37,7 +37,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     )
     monkeypatch.setattr(download, "PACKAGES", {platform.machine(): pinned})
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setitem(CALLERS, "no_proxy", "*")
+    monkeypatch.setitem(CALLERS_ENVIRONMENT, "no_proxy", "*")
     (tmp_path / "vault").symlink_to("/bin/true")  # hides a Vault that this machine has
     monkeypatch.setenv("PATH", str(tmp_path))
     with HTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server:

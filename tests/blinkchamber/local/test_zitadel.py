@@ -21,8 +21,8 @@ from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
-from chaosblink.system.environment import minimal
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.environment import server_environment
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 SECRETS = {f"{name}_FILE": name for name in ("MASTERKEY", "DATABASE_PASSWORD", "REDIS_PASSWORD")}
 CALLING_OUT = ("MACHINE_IDENTIFICATION_WEBHOOK", "SERVICEPING", "TELEMETRY")
@@ -91,7 +91,7 @@ def test_no_value_makes_zitadel_ask_a_metadata_address_or_ping_its_makers(tmp_pa
 
 
 def test_the_values_of_zitadels_own_chart_turn_them_off_too() -> None:
-    config = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["zitadel"]["configmapConfig"]
+    config = yaml.safe_load((PLATFORM_FOLDER / "upstream/zitadel.yaml").read_text())["zitadel"]["configmapConfig"]
     switches = config["Machine"]["Identification"]["Webhook"], config["ServicePing"], config["Telemetry"]
     assert [switch["Enabled"] for switch in switches] == [False] * len(switches)
 
@@ -115,7 +115,7 @@ def test_zitadels_own_variables_replace_our_settings(tmp_path: Path) -> None:
 
 
 def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) -> None:
-    version = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["image"]["tag"]
+    version = yaml.safe_load((PLATFORM_FOLDER / "upstream/zitadel.yaml").read_text())["image"]["tag"]
     name = f"zitadel-linux-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}"
     (tmp_path / name).mkdir()
     program(tmp_path / name)
@@ -123,8 +123,8 @@ def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) ->
     installed = tmp_path / "opt" / "zitadel"
 
     def install(checksum: str) -> int:
-        variables = minimal(RELEASES=tmp_path.as_uri(), CHAOSBLINK_ZITADEL_CHECKSUM=checksum)
-        command = [PLATFORM.parent / ".ci/install-zitadel.sh", installed.parent]
+        variables = server_environment(RELEASES=tmp_path.as_uri(), CHAOSBLINK_ZITADEL_CHECKSUM=checksum)
+        command = [PLATFORM_FOLDER.parent / ".ci/install-zitadel.sh", installed.parent]
         return subprocess.run(command, env=variables, check=False).returncode
 
     assert (install("0" * 64), installed.exists()) == (2, False)
@@ -158,7 +158,7 @@ def test_the_set_up_creates_the_index_that_the_event_relay_asks_for() -> None:
     set_up.__globals__.update(PROGRAM="true", _connect=lambda _: database, _value=lambda *_: True)
     set_up({"PATH": os.defpath}, deadline=0)
     [index] = [each.partition("IF NOT EXISTS ")[2] for each in statements if "CREATE INDEX" in str(each)]
-    assert f"CREATE INDEX CONCURRENTLY {index}\n" in (PLATFORM / "eventrelay/README.md").read_text()
+    assert f"CREATE INDEX CONCURRENTLY {index}\n" in (PLATFORM_FOLDER / "eventrelay/README.md").read_text()
 
 
 def test_with_tls_zitadel_verifies_its_stores_and_presents_its_certificate(tmp_path: Path) -> None:

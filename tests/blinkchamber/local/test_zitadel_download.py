@@ -16,7 +16,7 @@ from blinkchamber.cluster import images
 from blinkchamber.local import zitadel
 from blinkchamber.local.layout import load_values
 from chaosblink.platforms import PlatformError
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from tests.support.claims import free_port
 from tests.support.laptop import Laptop
 from tests.support.zitadel_release import CHECKSUM, MIRROR, NAME, PROGRAM, VERSION, checksum, publish
@@ -26,7 +26,7 @@ from tests.support.zitadel_release import CHECKSUM, MIRROR, NAME, PROGRAM, VERSI
 def archive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Yield the archive that the mirror serves. The cache is empty."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "my cache"))
-    monkeypatch.setitem(CALLERS, "no_proxy", "*")
+    monkeypatch.setitem(CALLERS_ENVIRONMENT, "no_proxy", "*")
     with HTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         monkeypatch.setenv(MIRROR, f"http://me:hush@127.0.0.1:{server.server_port}/")

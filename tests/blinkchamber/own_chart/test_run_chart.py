@@ -26,7 +26,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
 from chaosblink.report.readiness import ConformanceReport
 from chaosblink.runs import from_job, run_folder
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 from chaosblink.waiting import until
 from tests.support import synthetic_run
 from tests.support.kubernetes.fake_api import FakeApi
@@ -262,7 +262,7 @@ def test_bitnamis_charts_get_a_new_installation_for_each_experiment(world):
         shutil.copytree(world.folder / "shop", world.folder / name)
         (world.folder / name / "charts").mkdir()
         (world.folder / name / "templates/db.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
-    command = runpy.run_path(str(PLATFORM / "upstream/bitnami/measure.py"))["main"]
+    command = runpy.run_path(str(PLATFORM_FOLDER / "upstream/bitnami/measure.py"))["main"]
     reported = {}
     inspect.unwrap(command.callback).__globals__["report"] = lambda name, _, runs: reported.update({name: runs}) or []
     words = ["owner", "--charts", str(world.folder), "redis-master-kill", "redis-master-freeze"]

@@ -34,7 +34,7 @@ class Servers:
         self.addresses = {f"vault-{number}": random_loopback_address() for number in range(count)}
         CertificateAuthority("test").issue(folder / "tls", [], [HOST])
         self.scheme, files = "https" if secured else "http", folder / "tls"
-        self._trust = tls.trust(files / "ca.crt", HOST)
+        self._trust = tls.context_trusting(files / "ca.crt", HOST)
         shop.secret("other", {"ca.crt": CertificateAuthority("other").certificate().decode()})
         shop.secret("tls", {"vault.ca": (files / "ca.crt").read_text(), "vault.key": (files / "tls.key").read_text()})
         shop.service("vault-active", LABELS, 8200)

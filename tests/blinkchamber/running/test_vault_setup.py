@@ -12,7 +12,7 @@ import pytest
 from blinkchamber.chart import secret_files
 from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.waiting import until
 
 FILES = CHART / "files" / "vault"
@@ -60,7 +60,7 @@ def test_every_role_can_log_in_although_the_leader_changed(tmp_path: Path, path:
         peers = {server.name: server.address for server in servers}
         for server in servers:
             server.start(peers)
-        variables = minimal(
+        variables = server_environment(
             PEERS=" ".join(f"{name}={address}" for name, address in peers.items()),
             SECRETS=str(secrets),
             SETUP_DIR=str(secrets),

@@ -99,7 +99,7 @@ def test_no_nearest_key_is_a_choice_between_equals_or_another_parts_switch(ask, 
 @needs_helm
 def test_the_report_stays_out_of_a_chart_that_is_the_current_folder(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(folder := chart(tmp_path, OBJECT % "a"))
-    monkeypatch.setattr(conformance_command, "RUNS", Path("reports/runs"))  # as in an installed package
+    monkeypatch.setattr(conformance_command, "RUNS_FOLDER", Path("reports/runs"))  # as in an installed package
     monkeypatch.setenv("PATH", str(Path(renderer.program()).parent), prepend=":")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     before = set(folder.rglob("*"))

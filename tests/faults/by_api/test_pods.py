@@ -235,7 +235,7 @@ def test_a_hand_over_by_command_runs_in_the_leaders_pod(target: ReleaseTarget, m
     ran, way = [], Service(settings={"hand_over": "promote {follower} 'not {leader}'"})
     monkeypatch.setattr(target, "services", lambda: {"postgresql": way})
     monkeypatch.setattr(target, "output_of", lambda leader, words, **_: ran.append((leader.name, words)))
-    monkeypatch.setattr(type(components.of(target, "postgresql")), "healthy", lambda *_: True)
+    monkeypatch.setattr(type(components.for_target(target, "postgresql")), "healthy", lambda *_: True)
     injection.inject(target, "switchover", "postgresql/=postgresql-0")
     assert ran == [("postgresql-0", ["promote", "postgresql-1", "not postgresql-0"])]
     assert "nothing is left" in driver.undo_all(target)[0]

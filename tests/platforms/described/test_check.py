@@ -86,10 +86,10 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     assert "down-after-milliseconds 60000" in check(0, **cache)
     assert redis_ha[0].dbsize() == 0
     target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-    told = workload.clients(target, "run", tmp_path, workload.focus_paths("redis", 1))
+    told = workload.client_spec(target, "run", tmp_path, workload.focus_paths("redis", 1))
     told = replace(told, instances=[*told.instances, *Redis(told, "redis-1").aliases()])
-    assert [path.path for path in workload.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
-    applications.clients_of(told)["redis-1/redis-py+Sentinel"](told)()
+    assert [path.path for path in workload.allowed_paths(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
+    applications.stock_client_factories(told)["redis-1/redis-py+Sentinel"](told)()
     attempt = Attempt("1", 0, 0, 0)
 
     async def write():
@@ -164,8 +164,8 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
         entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
         assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
         target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-        told = workload.clients(target, "run", tmp_path, [])
-        write = applications.clients_of(told)["vault/hvac"](told)
+        told = workload.client_spec(target, "run", tmp_path, [])
+        write = applications.stock_client_factories(told)["vault/hvac"](told)
         assert (write(), write(), scratch.remove_data(target, [told]))[2] == []
         assert bao.request("LIST", "/kv/metadata/").status_code == 404
         assert check(2, vault=entry).endswith("and check mount\n")
@@ -189,15 +189,17 @@ def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, or
     check(0, postgresql=orders)
     target = DescribedTarget(api_for_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
     focus = workload.focus_paths("postgresql", 1)
-    patient = workload.patient_paths(workload.clients(target, "run", tmp_path, []), focus)
-    told = workload.clients(target, "run", tmp_path, focus + patient)
+    patient = workload.patient_paths(workload.client_spec(target, "run", tmp_path, []), focus)
+    told = workload.client_spec(target, "run", tmp_path, focus + patient)
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with ChildProcess("clients", command, tmp_path / "log") as writers:
         until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")
     with ChildProcess(
         "stock", [*command[:2], "chaosblink.clients.applications", command[3]], tmp_path / "log"
     ) as stock:
-        until(lambda: all(map(stock.succeeded, applications.clients_of(told))), 90, "the stock clients work")
+        until(
+            lambda: all(map(stock.succeeded, applications.stock_client_factories(told))), 90, "the stock clients work"
+        )
     acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
     assert scratch.remove_data(target, [told]) == []
     assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

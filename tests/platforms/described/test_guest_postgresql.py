@@ -168,7 +168,7 @@ def listener(shop):
 
 
 def test_a_timeout_after_a_connection_is_not_blamed_on_the_network(check, shop, listener, monkeypatch):
-    monkeypatch.setattr(base, "PATIENCE_S", 0.5)
+    monkeypatch.setattr(base, "REPLY_TIMEOUT_S", 0.5)
     shop.pod("orders-0", "StatefulSet orders", {"orders": ""}, box("db"), address=LEADER)
     said = check(2, postgresql=listener[1])
     assert "its port accepts connections" in said
@@ -176,7 +176,7 @@ def test_a_timeout_after_a_connection_is_not_blamed_on_the_network(check, shop, 
 
 
 def test_a_mesh_that_hangs_up_is_not_a_wrong_certificate(check, shop, listener, monkeypatch):
-    monkeypatch.setattr(base, "PATIENCE_S", 30)
+    monkeypatch.setattr(base, "REPLY_TIMEOUT_S", 30)
     server, entry = listener
 
     def hang_up():
@@ -209,7 +209,7 @@ def setting(sql, host, name, value):
 
 
 def test_a_delayed_standby_is_named_as_such(check, own, postgresql, monkeypatch):
-    monkeypatch.setattr("chaosblink.components.server.CATCHES_UP_S", 0.5)
+    monkeypatch.setattr("chaosblink.components.server.MAX_FOLLOWER_LAG_S", 0.5)
     with setting(postgresql[0], FOLLOWER, "recovery_min_apply_delay", "1h"):
         postgresql[0]("SELECT txid_current()")
         assert "(recovery_min_apply_delay is 1h); a round cannot wait for it" in check(2, postgresql=own[0])

@@ -12,7 +12,7 @@ import redis
 
 from chaosblink.clients import spec, stores, workload
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.products.redis.writer import RedisPath, list_key
@@ -123,7 +123,7 @@ def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_pa
 def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, shop, tmp_path):
     master, entries = serve("timeout 1")
     check(0, **entries)
-    path = RedisPath(workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), PATHS[0])
+    path = RedisPath(workload.client_spec(target_of(shop, tmp_path), "run", tmp_path, PATHS), PATHS[0])
 
     async def write_twice():
         await path.operate(Attempt("1", 0, 0, 0))
@@ -139,8 +139,8 @@ def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, sho
 def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, evicted):
     master, entries = serve("maxmemory 50mb\nmaxmemory-policy allkeys-random")
     assert "warning: redis: maxmemory-policy is allkeys-random" in check(0, **entries)
-    told, name = workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), list_key("run", PATHS[0].path)
-    stores.of(told, "redis-1").watch_policy()
+    told, name = workload.client_spec(target_of(shop, tmp_path), "run", tmp_path, PATHS), list_key("run", PATHS[0].path)
+    stores.store_named(told, "redis-1").watch_policy()
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with ChildProcess("clients", command, tmp_path / "log"):
         until(lambda: master.llen(name) > 5, 90, "the writer works")
@@ -152,7 +152,7 @@ def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, e
         until(lambda: master.llen(name) > 20, 90, "the writer goes on")
     cut_out = master.lindex(name, 10)
     master.lrem(name, 1, cut_out)  # as by a failover
-    [read] = read_all(told)
+    [read] = read_all_stores(told)
     [copy] = durability(read_operations(tmp_path / "history.jsonl"), [read], "redis-1")
     assert cut_out in copy.lost
     assert (len(copy.lost) == 1, "allkeys-random" in read.removed_why) == (evicted, evicted)
@@ -163,7 +163,7 @@ def test_the_data_of_a_killed_run_is_removed_and_no_other(check, serve, shop, tm
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
-    told = workload.clients(target, "killed", tmp_path, PATHS)
+    told = workload.client_spec(target, "killed", tmp_path, PATHS)
     scratch_ledger.add_notes(target, told)
     target.settings = target.settings | {"redis": target.settings["redis"] | {"namespace": "other"}}
     scratch_ledger.add_notes(target, replace(told, run="elsewhere"))
@@ -181,7 +181,7 @@ def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, 
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
-    streams = SimpleNamespace(spec=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
+    streams = SimpleNamespace(spec=workload.client_spec(target, "run", tmp_path / "experiment/streams-1", PATHS))
     with scratch.cleaning_up_afterwards(target, streams, lambda _: None):
         scratch_ledger.add_notes(target, streams.spec)
         master.rpush(list_key("run", PATHS[0].path), "1")

@@ -120,7 +120,7 @@ def test_every_client_writes_with_check_and_set_and_expiry_loses_nothing(check, 
     entry = vault(config={"cas_required": True, "delete_version_after": "1s", "max_versions": 1})
     check(0, vault=entry)
     target = target_of(shop, tmp_path)
-    told = workload.clients(target, "run", tmp_path, workload.focus_paths("vault", 1))
+    told = workload.client_spec(target, "run", tmp_path, workload.focus_paths("vault", 1))
 
     async def write():
         path = VaultPath(told, told.paths[0])
@@ -129,9 +129,9 @@ def test_every_client_writes_with_check_and_set_and_expiry_loses_nothing(check, 
         await path.close()
 
     asyncio.run(write())
-    stock = applications.clients_of(told)["vault/hvac"](told)()
+    stock = applications.stock_client_factories(told)["vault/hvac"](told)()
     until(lambda: bao.get(f"/{entry['mount']}/data/chaos/run/first").status_code == 404, 30, "the version expires")
-    assert stores.of(told, "vault").position(target.instances()[0]) == {"first", stock.id}
+    assert stores.store_named(told, "vault").position(target.instances()[0]) == {"first", stock.id}
     assert scratch.remove_data(target, [told]) == []
 
 
@@ -140,7 +140,7 @@ def test_a_token_is_renewed_beyond_its_period(check, vault, shop, tmp_path, monk
     entry = vault(period="10s") | {"back_within": "1s"}
     check(0, vault=entry)
     target, ended = target_of(shop, tmp_path), time.monotonic() + 11
-    store = stores.of(workload.clients(target, "run", tmp_path, []), "vault")
+    store = stores.store_named(workload.client_spec(target, "run", tmp_path, []), "vault")
     with scratch.renewing_credentials(target):
         until(lambda: time.monotonic() > ended, 30, "the period is over")
         assert store.position(target.instances()[0]) == set()
@@ -154,6 +154,6 @@ def test_a_low_quota_is_refused_and_a_clean_up_waits_for_it(check, vault, bao, s
     try:
         assert "rate limit quota exceeded" in check(2, vault=entry)
         target = target_of(shop, tmp_path)
-        assert scratch.remove_data(target, [workload.clients(target, "run", tmp_path, [])], within=0) == []
+        assert scratch.remove_data(target, [workload.client_spec(target, "run", tmp_path, [])], within=0) == []
     finally:
         bao.delete("/sys/quotas/rate-limit/low")

@@ -127,7 +127,9 @@ def test_describe_says_why_pods_are_pending(shop):
     shop.pods[1]["status"] = {"phase": "Pending", "conditions": [unscheduled]}
     shop.pods[2]["status"] = {"phase": "Pending"}
     shop.api.objects[f"{HERE}/events"] = {"items": [{"message": 'secret "tls" not found'}]}
-    assert [line for line in inventory.described(api_for_context(CONTEXT)).splitlines() if "Pending" in line] == [
+    assert [
+        line for line in inventory.propose_platform_file(api_for_context(CONTEXT)).splitlines() if "Pending" in line
+    ] == [
         "# cache-1 is Pending: not on a node: 0/3 nodes are available",
         '# cache-2 is Pending: secret "tls" not found',
     ]

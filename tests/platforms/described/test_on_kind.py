@@ -24,7 +24,7 @@ from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording.files import GO_FILE
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from chaosblink.waiting import until
 from tests.support.described import cluster
 from tests.support.described.cluster import VAULT, kubectl, sql
@@ -50,7 +50,7 @@ def shop_file() -> str:
 
 
 def last_run() -> tuple[Path, dict[tuple[str, str], Any]]:
-    run = max(RUNS.glob("*-described"))
+    run = max(RUNS_FOLDER.glob("*-described"))
     verdicts = json.loads((run / "verdicts.json").read_text())
     return run, {(each["experiment"].split("-")[0], each["promise"]): each for each in verdicts}
 
@@ -204,7 +204,7 @@ def test_no_scratch_data_and_no_secret_is_left() -> None:
 
 
 def test_a_run_is_judged_again_compared_and_signed() -> None:
-    *_, lossy, run = sorted(RUNS.glob("*-described"))
+    *_, lossy, run = sorted(RUNS_FOLDER.glob("*-described"))
     before = last_run()
     typed(f"chaosblink report {run}", 0, 1)
     assert last_run() == before

@@ -81,7 +81,7 @@ class Shop:
 
 @pytest.fixture
 def shop(tmp_path, monkeypatch):
-    monkeypatch.setattr(read_back, "LATE_S", 0)
+    monkeypatch.setattr(read_back, "LATE_WRITE_GRACE_S", 0)
     monkeypatch.setattr(http_path, "LOGINS_APART_S", 0)
     with serving(shop := Shop(tmp_path)) as port:
         shop.url = f"http://127.0.0.1:{port}"
@@ -178,7 +178,7 @@ def test_a_private_ca_is_trusted_once_the_account_names_it(shop, monkeypatch):
         assert "add `account: {ca.crt: file:PATH}`" in shop.problem()
         shop.describe("account: {ca.crt: 'env:A'}", pem.read_text())
         assert not shop.problem()
-        monkeypatch.setitem(path_service.CALLERS, "SSL_CERT_FILE", str(pem))
+        monkeypatch.setitem(path_service.CALLERS_ENVIRONMENT, "SSL_CERT_FILE", str(pem))
         shop.describe(BY_NUMBER)
         assert not shop.problem()
         tls.load_verify_locations(pem)
@@ -201,7 +201,7 @@ def test_a_missing_write_is_named_with_its_number_and_the_answer(shop):
 
 def test_a_blank_record_acknowledges_nothing(shop, monkeypatch):
     shop.describe(BY_NUMBER)
-    monkeypatch.setattr(http_path, "new_id", lambda: "ours")
+    monkeypatch.setattr(http_path, "new_write_id", lambda: "ours")
     shop.instead = [(200, {"data": {"id": 0, "name": name}}) for name in ("", "ours")]
     shop.write(1)
     with pytest.raises(Refused, match="the id is missing"):

@@ -109,7 +109,7 @@ def test_a_fault_hits_exactly_what_the_file_names(opened, monkeypatch):
     assert hit(target, "front-kill", monkeypatch) == [["cache-2/redis"], ["cache-2/sentinel", "proxy-7d.x/haproxy"]]
     on_the_node = [["cache-0/redis"], ["cache-0/sentinel", "proxy-7d.x/haproxy"]]
     assert hit(target, "zone-a-kill", monkeypatch) == on_the_node
-    monkeypatch.setattr(components.KNOWN["redis"], "role", lambda _, one: "master" * (one.name == "cache-0"))
+    monkeypatch.setattr(components.SERVER_CLASSES["redis"], "role", lambda _, one: "master" * (one.name == "cache-0"))
     assert hit(target, "redis-master-node-kill", monkeypatch) == on_the_node
 
 
@@ -117,7 +117,7 @@ def test_a_pod_is_in_service_if_it_runs_and_is_ready(opened, shop):
     def troubles():
         target = opened()
         target._first_seen = {"services": {}, "copies": {"servers.proxy": 1}}
-        return components.of(target, "servers.proxy").troubles()
+        return components.for_target(target, "servers.proxy").troubles()
 
     assert troubles() == []
     shop.pods[-1]["status"]["conditions"] = []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.components.installers import COMPONENT, INSTANCE, NAME
+from chaosblink.components.installers import COMPONENT_LABEL, INSTANCE_LABEL, NAME_LABEL
 from chaosblink.products.identity.entry import ZITADEL_ACCOUNT_KEYS
 from chaosblink.products.postgresql.description import CRUNCHY_LABEL_PREFIX
 from tests.support.described.shop import HERE, SLICES, box
@@ -11,7 +11,7 @@ SQL, HEADLESS = {5432: 5432}, "None"
 
 
 def helm(chart, part=""):
-    return {NAME: chart, INSTANCE: "a"} | ({COMPONENT: part} if part else {})
+    return {NAME_LABEL: chart, INSTANCE_LABEL: "a"} | ({COMPONENT_LABEL: part} if part else {})
 
 
 def selector(labels):
@@ -217,8 +217,8 @@ def test_vault_and_openbao_are_reached_through_the_active_service(shop, chart, p
     ],
 )
 def test_keycloak_needs_only_a_test_user(shop, env, port, issuer):
-    own = {"app": "keycloak", INSTANCE: "a"}
-    shop.three("a", own | {COMPONENT: "server"}, box("keycloak", "https:8443", "http:8080", 9000, env=env))
+    own = {"app": "keycloak", INSTANCE_LABEL: "a"}
+    shop.three("a", own | {COMPONENT_LABEL: "server"}, box("keycloak", "https:8443", "http:8080", 9000, env=env))
     shop.pod("import-x", "Job import", own, box("keycloak", 8080))
     shop.service("a-service", own, {port: port, 9000: 9000})
     shop.service("a-discovery", own, {7800: 7800}, HEADLESS)

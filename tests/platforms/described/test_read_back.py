@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.http_path import HttpPath
 from chaosblink.components.advice import PlaceAdvice
@@ -33,8 +33,8 @@ GUIDE = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/guides/your-applicati
 @pytest.fixture
 def shop(monkeypatch):
     """An application that keeps orders; `wrong` may answer a read in its place."""
-    monkeypatch.setattr(read_back, "LATE_S", 0.1)
-    monkeypatch.setattr(read_back, "AGAIN_S", 0.01)
+    monkeypatch.setattr(read_back, "LATE_WRITE_GRACE_S", 0.1)
+    monkeypatch.setattr(read_back, "RETRY_AFTER_S", 0.01)
 
     def answer(request, body):
         shop.seen.append((request.command, request.headers, body))
@@ -61,7 +61,7 @@ def judged(folder, shop, then, patience_s=60):
     writes = [Operation(path.path, client.op, each.id, at, at, at + 1, "ok") for at, each in enumerate(attempts)]
     append_records(folder / "history.jsonl", writes)
     then(attempts[1].id)
-    reads = read_all(replace(spec, final_read_deadline_s=patience_s))
+    reads = read_all_stores(replace(spec, final_read_deadline_s=patience_s))
     recorded = Round("kill", 1, folder, {"paths": {path.path: {}}}, writes, final_reads=reads)
     promise = promised(folder, f"{SHOP}\n{GUIDE.replace('env:SHOP_TOKEN', 'secret:a/b')}")["orders-loses-nothing"]
     return checker(promise.checker)(recorded, promise.bound, **promise.arguments)

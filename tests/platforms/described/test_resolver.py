@@ -18,7 +18,7 @@ from chaosblink.platforms.kubernetes.job import USER_FILES_FOLDER
 from chaosblink.recording.files import PROMISES
 from chaosblink.recording.snapshot import Snapshot
 from chaosblink.runs import from_job
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from tests.support.described.shop_file import SHOP, written
 
 KILL, STAGED = "postgresql-primary-kill", "postgresql-leader-thaws"
@@ -80,7 +80,7 @@ def test_a_wrong_value_starts_no_job(file, jobs, words, said):
 
 
 def test_a_job_gets_values_as_arguments_and_secrets_only_in_files(file, jobs, tmp_path, monkeypatch):
-    monkeypatch.setattr(variables, "CALLERS", CALLERS | {"MINE": "hush'\\\\ ${x}"})
+    monkeypatch.setattr(variables, "CALLERS_ENVIRONMENT", CALLERS_ENVIRONMENT | {"MINE": "hush'\\\\ ${x}"})
     Path("my.env").write_text("TOKEN=${MINE}\n")
     done = chaosblink(file, "run", STAGED, "--var", "delay=0.2", "--var-file", "my.env")
     assert done.exit_code == 0, done.output
@@ -88,9 +88,9 @@ def test_a_job_gets_values_as_arguments_and_secrets_only_in_files(file, jobs, tm
     assert words[-4:] == ["--var", "delay=0.2", "--var-file", str(USER_FILES_FOLDER / "var-files/0/my.env")]
     assert "hush" not in str(words) + done.output
     (in_pod := tmp_path / "pod.env").write_bytes(files["var-files/0/my.env"])
-    monkeypatch.setattr(variables, "CALLERS", {})
+    monkeypatch.setattr(variables, "CALLERS_ENVIRONMENT", {})
     variables.read_var_file(in_pod, {})
-    assert variables.CALLERS == {"TOKEN": "hush'\\\\ ${x}"}
+    assert variables.CALLERS_ENVIRONMENT == {"TOKEN": "hush'\\\\ ${x}"}
     chosen = resolver.choose(Options((KILL,)), platform_file.read(file)).experiments
     assert plan.plan_rounds(chosen, Options(var_files=(words[-1],)))[0].command.endswith("--var-file my.env")
 

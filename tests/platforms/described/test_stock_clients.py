@@ -53,7 +53,7 @@ def test_redis_py_has_the_timeouts_of_the_url_and_the_entry(tmp_path, monkeypatc
     ],
 )
 def test_other_libraries_still_write_but_are_marked(tmp_path, keys, expected):
-    found = applications.clients_of(spec_of(tmp_path, "postgresql", keys=keys))
+    found = applications.stock_client_factories(spec_of(tmp_path, "postgresql", keys=keys))
     assert list(found) == [f"postgresql/{each}" for each in expected]
 
 

@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from chaosblink.clients.locust import SCRIPT
+from chaosblink.clients.locust import LOCUSTFILE
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
@@ -157,7 +157,7 @@ def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
     zitadel.forms, log = forms, tmp_path / "logins.jsonl"
     with serving(zitadel) as port:
         (tmp_path / "account").write_text(json.dumps(ACCOUNT | TOKEN | {"login_service": f"127.0.0.1:{port}"}))
-        command = [sys.executable, str(SCRIPT.with_name("alone.py")), "-f", str(SCRIPT), "--headless"]
+        command = [sys.executable, str(LOCUSTFILE.with_name("alone.py")), "-f", str(LOCUSTFILE), "--headless"]
         command += ["--host", f"http://127.0.0.1:{port}", "--think-s", "60", "--logins", str(log)]
         env = {"LOGIN_ISSUER": "https://id.shop.test", "LOGIN_ACCOUNT_FILE": str(tmp_path / "account")}
         with ChildProcess("locust", command, tmp_path / "log", env) as locust:

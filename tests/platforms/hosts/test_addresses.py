@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import Instance, Service, join_hosts, server_name_at
 from chaosblink.platforms.file import platform_file
 from chaosblink.system.text_files import FileError
@@ -76,17 +76,33 @@ def service(folder, kind, entry):
             [("127.0.0.1", 1), ("127.0.0.2", 2)],
             {"password": "", "dbname": "app", "options": "-c jit=off", "target_session_attrs": "any"},
         ),
-        ("postgres://a@localhost?sslrootcert=system", [("localhost", 5432)], {"sslmode": "verify-full", CA: "system"}),
-        ("postgres://a@localhost?sslrootcert=own.pem", [("localhost", 5432)], {"sslmode": "verify-ca", CA: "own"}),
+        (
+            "postgres://a@localhost?sslrootcert=system",
+            [("localhost", 5432)],
+            {"sslmode": "verify-full", CA_CERT_KEY: "system"},
+        ),
+        (
+            "postgres://a@localhost?sslrootcert=own.pem",
+            [("localhost", 5432)],
+            {"sslmode": "verify-ca", CA_CERT_KEY: "own"},
+        ),
         ("postgresql+psycopg2://a@/b?host=127.0.0.1:1&host=127.0.0.2", [("127.0.0.1", 1), ("127.0.0.2", 5432)], {}),
         ("postgres://a@/b?host=127.0.0.1&port=1&host=127.0.0.2&port=2", [("127.0.0.1", 1), ("127.0.0.2", 2)], {}),
-        ("postgres://a@localhost?sslcert=own.pem", [("localhost", 5432)], {CA: "own", "sslcert": None}),
-        ("postgres://a@localhost?sslcert=own.pem&sslkey=own.pem", [("localhost", 5432)], {CA: None, "sslcert": "own"}),
+        ("postgres://a@localhost?sslcert=own.pem", [("localhost", 5432)], {CA_CERT_KEY: "own", "sslcert": None}),
+        (
+            "postgres://a@localhost?sslcert=own.pem&sslkey=own.pem",
+            [("localhost", 5432)],
+            {CA_CERT_KEY: None, "sslcert": "own"},
+        ),
         ("postgres://a@localhost?schema=My-shop", [("localhost", 5432)], {"schema": "My-shop", "options": None}),
         ("postgres://a@localhost?currentSchema=a,b", [("localhost", 5432)], {"options": "-c search_path=a,b"}),
         ("redis://:s3cr@localhost/0", [("localhost", 6379)], {"password": "s3cr", "db": None, "tls": None}),
         ("redis://s3cr@localhost", [("localhost", 6379)], {"password": "s3cr", "username": None}),
-        ("rediss://default:s3cr@localhost:1/3", [("localhost", 1)], {"username": None, "db": "3", CA: "system"}),
+        (
+            "rediss://default:s3cr@localhost:1/3",
+            [("localhost", 1)],
+            {"username": None, "db": "3", CA_CERT_KEY: "system"},
+        ),
     ],
 )
 def test_a_url_is_read_as_people_write_it(tmp_path, caller, url, hosts, said):

@@ -21,14 +21,14 @@ from chaosblink import components
 from chaosblink.clients import final_reads, stores, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec
-from chaosblink.components import names
-from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
+from chaosblink.components import dns_cache
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE
 from chaosblink.history import read_operations
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import libpq
 from chaosblink.recording.files import APPLICATIONS
 from chaosblink.runs import from_file
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.waiting import until
 from tests.support.servers import moving_servers
 from tests.support.servers.managed_services import POSTGRESQL
@@ -37,7 +37,7 @@ from tests.support.user_commands import CHAOSBLINK, holds, in_use, written
 
 pytestmark = pytest.mark.skipif(not (POSTGRESQL and shutil.which("redis-server")), reason="needs postgresql and redis")
 ENCODED = quote(PASSWORD, safe="")
-VAULT = shutil.which("vault") or shutil.which("bao", path=minimal()["PATH"])
+VAULT = shutil.which("vault") or shutil.which("bao", path=server_environment()["PATH"])
 
 
 class Resolver:
@@ -57,9 +57,9 @@ class Resolver:
 
     def move(self, address):
         self.address = address
-        names.addresses(NAME)  # starts the thread that follows the name
+        dns_cache.addresses(NAME)  # starts the thread that follows the name
         # Until this resolver is asked, the real one may still answer a question from between two tests.
-        until(lambda: self.asked and names.addresses(NAME) == [address], 60, "the name has moved")
+        until(lambda: self.asked and dns_cache.addresses(NAME) == [address], 60, "the name has moved")
 
 
 @pytest.fixture
@@ -97,8 +97,8 @@ def writing(folder, kind, entry, path="fresh", **changed):
     """Yield the store, and a function that makes one write and returns its attempt, or raises."""
     with in_use(written(folder, {kind: entry})) as target, asyncio.Runner() as loop:
         name = "redis-1" if kind == "redis" else kind
-        spec = workload.clients(target, "test", folder, [PathSpec(f"{name}/{path}", 0, 2000)])
-        store = stores.of(replace(spec, instances=[replace(one, **changed) for one in spec.instances]), name)
+        spec = workload.client_spec(target, "test", folder, [PathSpec(f"{name}/{path}", 0, 2000)])
+        store = stores.store_named(replace(spec, instances=[replace(one, **changed) for one in spec.instances]), name)
         loop.run(asyncio.wait_for((writer := store.writer(spec.paths[0])).open(), 60))
 
         def write(within=10):
@@ -136,7 +136,7 @@ def test_redis_writers_follow_a_name_and_never_wait_for_the_resolver(pair, resol
         pair.first.replicaof(SECOND, pair.plain)
         resolver.move(SECOND)
         after = write().id
-        [read] = final_reads.read_all(store.spec)
+        [read] = final_reads.read_all_stores(store.spec)
     assert (read.role, read.ids) == ("master", [before, after])
     assert [*pair.second.info("keyspace")] == ["db2"]
 
@@ -149,7 +149,7 @@ def test_redis_writers_follow_a_name_and_never_wait_for_the_resolver(pair, resol
 def test_rediss_demands_a_trusted_certificate_for_its_host(pair, tmp_path, caller, url, trusted, works):
     place = url.format(address=f"{FIRST}:{pair.port}", name=f"{NAME}:{pair.port}")
     caller("REDIS_URL", f"rediss://app:{ENCODED}@{place}")
-    for left_by_another_platform in (BY_ADDRESS, UNVERIFIED):
+    for left_by_another_platform in (BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE):
         caller(left_by_another_platform, "yes")
     caller("SSL_CERT_FILE", pair.bundle if trusted else pair.bundle.with_name("second.crt"))
     with writing(tmp_path, "redis", {"endpoint": "env:REDIS_URL"}) as (_, write):
@@ -165,7 +165,7 @@ def test_own_redis_servers_without_role_are_asked_with_info(pair, tmp_path, call
     servers = {"a": f"{FIRST}:{pair.plain}", "b": f"{SECOND}:{pair.plain}"}
     entry = {"processes": servers, "pid_file": "/{name}", "start": "false", "username": "app"}
     with in_use(written(tmp_path, {"redis": entry | {"account": {"password": "env:PASSWORD"}}})) as target:
-        answers = components.of(target, "redis").answers().values()
+        answers = components.for_target(target, "redis").answers().values()
     assert [(each.role, each.views, each.trouble) for each in answers] == [
         ("master", {"set-1": "a"}, ""),
         ("replica", {"set-1": "a"}, ""),
@@ -205,7 +205,7 @@ def test_a_list_leads_past_standbys_and_silent_hosts_and_the_reads_need_no_wal_p
         with writing(tmp_path, "postgresql", described(shared, hosts)) as (store, write):
             attempts = [write(within=19) for _ in hosts]  # a silent host would take 20 s
             assert store.stock_client("SQLAlchemy")().server
-            reads = final_reads.read_all(store.spec)
+            reads = final_reads.read_all_stores(store.spec)
     assert {each.server for each in attempts} == {"first"}
     assert [read.role for read in reads if {each.id for each in attempts} <= {*read.ids}] == ["primary", "standby"]
 
@@ -296,5 +296,5 @@ def test_vault_is_found_through_a_name_that_moves_and_through_any_server_of_a_li
                 later = [write().id for _ in range(6)]
             running.servers["v1"].kill()
             until(stock, 60, "the stock client finds another server")
-            reads = [read for read in final_reads.read_all(store.spec) if read.complete]
+            reads = [read for read in final_reads.read_all_stores(store.spec) if read.complete]
     assert [{first, *later} <= {*read.ids} for read in reads] == [True, True]

@@ -13,8 +13,8 @@ import redis
 from prometheus_client.parser import text_string_to_metric_families
 
 from chaosblink.cli import conformance_command
-from chaosblink.discovery.members import Member, machines, seen_from_here
-from chaosblink.system.environment import CALLERS
+from chaosblink.discovery.members import Member, reachable_host, server_list_for_file
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.hosts.from_address import answer, command, described, refusal
@@ -76,7 +76,7 @@ def test_a_password_in_a_url_reaches_no_file_and_no_other_cluster(sound, caller,
     found = answer(tmp_path, "--from", "env:CACHE_URL", "--from", f"redis://127.0.0.1:{sound[1]}")
     assert [each["exit_code"] for each in found["clusters"]] == [0, 2]
     assert "needs a password; export the right one as REDISCLI_AUTH" in found["said"]
-    assert "REDISCLI_AUTH" not in CALLERS
+    assert "REDISCLI_AUTH" not in CALLERS_ENVIRONMENT
     assert not holds(tmp_path, PASSWORD)
 
 
@@ -173,9 +173,9 @@ def test_a_bad_address_gets_one_line_and_no_folder(address, line, tmp_path):
 
 
 def test_what_servers_announce_is_made_safe():
-    assert seen_from_here("127.0.0.1", "192.0.2.1") == "192.0.2.1"
+    assert reachable_host("127.0.0.1", "192.0.2.1") == "192.0.2.1"
     found = [Member("-o x", "192.0.2.1", 1), Member("-o;x", "192.0.2.2", 1), Member("", "2001:db8::1", 1)]
-    assert list(machines(found)["machines"]) == ["2001_db8__1", "_o_x", "_o_x-1"]
+    assert list(server_list_for_file(found)["machines"]) == ["2001_db8__1", "_o_x", "_o_x-1"]
 
 
 @pytest.mark.long

@@ -66,7 +66,7 @@ def test_a_fault_hits_the_leader_and_all_servers_work_after_its_undo(servers, fa
     content, write, until_steady = servers
     until_steady()
     with in_use(written(tmp_path, content)) as target, repeated(write):
-        store = components.of(target, next(iter(content)))
+        store = components.for_target(target, next(iter(content)))
         until(lambda: store.redundant().ok, 120, "all servers work", every=1)
         [leader] = resolve(target, selector := f"{store.name}/{store.leading}")
         if fault == Delay.name and (why := Delay.host_lacks(target.server(leader))):
@@ -84,6 +84,6 @@ def test_a_round_is_judged_and_names_the_versions(servers, tmp_path):
     until_steady()
     file, store = written(tmp_path, content), next(iter(content))
     with in_use(file) as target:
-        assert all(components.of(target, kind).version().startswith(("18.", "Valkey 9.")) for kind in content)
-    done, _, verdicts = one_round(file, f"{store}-{components.KNOWN[store].leading}-kill")
+        assert all(components.for_target(target, kind).version().startswith(("18.", "Valkey 9.")) for kind in content)
+    done, _, verdicts = one_round(file, f"{store}-{components.SERVER_CLASSES[store].leading}-kill")
     assert user_commands.is_proven(verdicts), done.stdout

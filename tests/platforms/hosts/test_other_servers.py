@@ -68,7 +68,7 @@ def test_nothing_is_taken_away_if_no_client_could_notice(file):
 
 def test_a_group_is_killed_together_and_nothing_else(file):
     with in_use(file) as target:
-        platform, spared = components.of(target, "servers"), target.lifetime(target.instances()[1])
+        platform, spared = components.for_target(target, "servers"), target.lifetime(target.instances()[1])
         try:
             [effect] = taking_away.take_away("kill", group="two")
             assert effect["victims"] == taking_away.still_away(0) == ["a", "c"]
@@ -82,7 +82,7 @@ def test_a_group_is_killed_together_and_nothing_else(file):
 def test_a_server_is_not_in_service_until_its_ready_command_succeeds(file, tmp_path):
     (tmp_path / "b.busy").touch()
     with in_use(file) as target:
-        assert components.of(target, "servers").troubles() == ["b is not ready (servers.queue.ready fails)"]
+        assert components.for_target(target, "servers").troubles() == ["b is not ready (servers.queue.ready fails)"]
 
 
 def test_the_first_run_lists_these_servers_and_their_commands_and_asks(file):
@@ -107,8 +107,13 @@ def test_a_server_that_does_not_allow_a_fault_is_left_out_alone(file, monkeypatc
 
 def test_describe_gives_alike_containers_one_entry_with_a_free_name(tmp_path):
     names = {"shop-etcd1-1": "etcd1", "shop-etcd2-1": "etcd2", "Web_App": "", "exporter": "redis", "7": "", "x": "no"}
-    told = [{"Name": f"/{name}", "Config": {"Labels": {server_proposals.SERVICE: of}}} for name, of in names.items()]
-    (tmp_path / "file").write_text("\n".join(server_proposals.of_containers(told, ["redis"], {"engine": "docker"})))
+    told = [
+        {"Name": f"/{name}", "Config": {"Labels": {server_proposals.COMPOSE_SERVICE_LABEL: of}}}
+        for name, of in names.items()
+    ]
+    (tmp_path / "file").write_text(
+        "\n".join(server_proposals.lines_for_containers(told, ["redis"], {"engine": "docker"}))
+    )
     assert {kind: list(part.servers) for kind, part in platform_file.read(tmp_path / "file").items()} == {
         "servers.etcd": ["shop-etcd1-1", "shop-etcd2-1"],
         "servers.web-app": ["Web_App"],

@@ -19,15 +19,15 @@ from chaosblink import components
 from chaosblink.cli import conformance_command
 from chaosblink.clients.spec import Spec
 from chaosblink.components import own_machine, passwords
-from chaosblink.components.entry import CA, CERTIFIED_NAMES
+from chaosblink.components.entry import CA_CERT_KEY, CERTIFIED_NAMES
 from chaosblink.components.rules import NotChecked
-from chaosblink.discovery.members import Member, seen_from_here
+from chaosblink.discovery.members import Member, reachable_host
 from chaosblink.instances import Service
 from chaosblink.platforms.file import platform_file
 from chaosblink.products.postgresql import apis
 from chaosblink.products.postgresql import discovery as postgresql
 from chaosblink.products.redis.store import sentinel_client
-from chaosblink.system.environment import CALLERS
+from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -43,8 +43,8 @@ needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs
 @pytest.fixture(autouse=True)
 def _empty_home(caller, tmp_path, monkeypatch):
     caller("HOME", tmp_path)
-    for name in [each for each in CALLERS if each.startswith(("PG", "VAULT_", "BAO_"))]:
-        monkeypatch.delitem(CALLERS, name)
+    for name in [each for each in CALLERS_ENVIRONMENT if each.startswith(("PG", "VAULT_", "BAO_"))]:
+        monkeypatch.delitem(CALLERS_ENVIRONMENT, name)
 
 
 def entry_of(folder, kind, **entry):
@@ -114,13 +114,13 @@ def test_a_demand_that_cannot_be_met_is_refused(tmp_path, caller, url, variable,
 
 
 def test_public_cas_count_only_with_the_name(monkeypatch):
-    monkeypatch.delitem(CALLERS, "SSL_CERT_FILE", raising=False)
+    monkeypatch.delitem(CALLERS_ENVIRONMENT, "SSL_CERT_FILE", raising=False)
     assert "PGSSLROOTCERT" in refusal(f"postgresql://{HERE}:{free_port()}?sslmode=verify-ca")
 
 
 @pytest.mark.parametrize("announced", [HERE, "localhost", "0.0.0.0", "::1", "::ffff:127.0.0.1"])
 def test_a_loopback_behind_a_tunnel_is_out_of_reach(announced):
-    assert [seen_from_here(announced, HERE, is_here) for is_here in (False, True)] == ["", announced]
+    assert [reachable_host(announced, HERE, is_here) for is_here in (False, True)] == ["", announced]
 
 
 def test_another_users_server_is_known_by_the_owner_of_its_port(monkeypatch):
@@ -306,7 +306,7 @@ def test_patroni_behind_a_tunnel_names_no_server_of_this_machine():
 @pytest.mark.parametrize(("mode", "is_asked"), [("require", True), ("verify-full", False)])
 def test_plain_http_names_no_members_whose_names_are_checked(monkeypatch, caller, mode, is_asked):
     caller("PGSSLMODE", mode)
-    monkeypatch.setattr(postgresql, "runs_here", lambda *_: True)
+    monkeypatch.setattr(postgresql, "program_answers_locally", lambda *_: True)
     with web({"/cluster": {"members": [{"name": "db1", "host": HERE, "port": (own := free_port())}]}}) as (port, _):
         monkeypatch.setattr(postgresql, "PATRONI_PORT", port)
         login = postgresql.LibpqLogin(postgresql.Url("postgresql", [(HERE, own)], "app", "", "", {}))
@@ -336,7 +336,7 @@ def test_a_members_api_is_checked_like_the_named_one(tmp_path, name, said, login
     settings = {"patroni_api": "https://db1.test:8008", "patroni_username": "reader", "patroni_password": PASSWORD}
     service = Service(
         settings=settings | {CERTIFIED_NAMES: "db2.test"},
-        files={CA: moving_servers.certify(tmp_path, api=[name or "a"])},
+        files={CA_CERT_KEY: moving_servers.certify(tmp_path, api=[name or "a"])},
     )
     with web({"/patroni": 401}, name and tmp_path / "api") as (port, sent), pytest.raises(NotChecked, match=said):
         apis.fetch_json(service, "patroni", apis.Address(port, HERE), "/patroni")
@@ -345,7 +345,11 @@ def test_a_members_api_is_checked_like_the_named_one(tmp_path, name, said, login
 
 def test_a_files_login_that_one_patroni_refuses_reaches_no_other():
     service = Service(settings={"patroni_username": "reader", "patroni_password": "stale"})
-    with web({"/patroni": 401}) as (first, sent), web({"/patroni": 401}) as (second, also), passwords.tried_once():
+    with (
+        web({"/patroni": 401}) as (first, sent),
+        web({"/patroni": 401}) as (second, also),
+        passwords.stop_at_first_refusal(),
+    ):
         for port in (first, second, first):
             with pytest.raises(NotChecked, match="refuses the login"):
                 apis.fetch_json(service, "patroni", apis.Address(port, HERE), "/patroni")
@@ -393,7 +397,9 @@ def test_a_local_balancer_leads_only_to_the_local_members_of_its_cluster(caller,
 
     caller("VAULT_TOKEN", "token")
     with web(sealed(its_cluster)) as (member, sent):
-        monkeypatch.setattr("chaosblink.products.vault.discovery.runs_here", lambda _, at: at.port == member)
+        monkeypatch.setattr(
+            "chaosblink.products.vault.discovery.program_answers_locally", lambda _, at: at.port == member
+        )
         pages = vault({}, f"{HERE}:1", f"{HERE}:2") | sealed("ours")
         pages["/v1/sys/ha-status"]["nodes"][0]["api_address"] = f"http://{HERE}:{member}"
         with web(pages) as (port, _):
@@ -418,7 +424,7 @@ def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path,
             target,
             _,
         ):
-            [said] = components.of(target, "vault").answers().values()
+            [said] = components.for_target(target, "vault").answers().values()
     assert (said.trouble, sent) == (trouble, [])
 
 

@@ -15,7 +15,7 @@ from redis.retry import Retry
 
 from chaosblink.clients import workload
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import read_events
 from chaosblink.injection import ended_early
@@ -115,8 +115,11 @@ def behind_proxy(servers, tmp_path):
 def test_a_partition_spares_the_proxy_unless_the_file_says_otherwise(behind_proxy, tmp_path, said):
     behind_proxy["servers"]["proxy"] |= said
     with in_use(written(tmp_path, behind_proxy)) as target:
-        spec = workload.clients(target, "proxied", tmp_path, [])
-        writer, attempt = path_of(spec, PathSpec("redis-1/fresh", 0, 1000 if said else 20_000)), Attempt("a", 0, 0, 0)
+        spec = workload.client_spec(target, "proxied", tmp_path, [])
+        writer, attempt = (
+            make_client(spec, PathSpec("redis-1/fresh", 0, 1000 if said else 20_000)),
+            Attempt("a", 0, 0, 0),
+        )
         with injected(target, "isolate", "redis/master", clients=False) as effect, suppress(redis.TimeoutError):
             asyncio.run(writer.operate(attempt))
     assert attempt.server == ("" if said else effect.victims[0].instance)

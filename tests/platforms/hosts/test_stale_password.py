@@ -100,7 +100,7 @@ def test_a_frozen_server_keeps_no_other_from_being_read(tmp_path):
 
 def log_in(port, sent, error=None, password="word"):
     try:
-        with passwords.login("app", password, ("db", port), ConnectionError):
+        with passwords.guard_login("app", password, ("db", port), ConnectionError):
             sent.append(port)
             time.sleep(0.02)  # the server's time, in which other logins could start
             if error:
@@ -112,14 +112,14 @@ def log_in(port, sent, error=None, password="word"):
 
 def test_logins_at_the_same_time_wait_for_the_first_answer():
     sent = []
-    with passwords.tried_once(), ThreadPoolExecutor() as pool:
+    with passwords.stop_at_first_refusal(), ThreadPoolExecutor() as pool:
         said = [*pool.map(lambda port: log_in(port, sent, OSError("WRONGPASS")), range(4))]
     assert (len(sent), sorted(said)) == (1, ["WRONGPASS", *["not asked, because another server said: WRONGPASS"] * 3])
 
 
 def test_a_refusal_spares_other_passwords_and_servers_that_have_accepted_it():
     sent = []
-    with passwords.tried_once():
+    with passwords.stop_at_first_refusal():
         for port, error in ((1, TimeoutError()), (2, None), (3, OSError("WRONGPASS")), (1, None), (2, None), (3, None)):
             log_in(port, sent, error)
         log_in(4, sent, password="another")

@@ -67,7 +67,7 @@ def test_a_server_that_restarts_while_it_is_held_down_is_reported(file, tmp_path
 def test_a_unit_is_frozen_and_stopped(file):
     with in_use(file) as target:
         with injected(target, "pause", "sentinel/any") as effect:
-            assert processes.stopped(effect.victims[0].pid)
-        assert not processes.stopped(effect.victims[0].pid)
+            assert processes.is_stopped(effect.victims[0].pid)
+        assert not processes.is_stopped(effect.victims[0].pid)
         with injected(target, "stop", "sentinel/any"):
             assert target.lifetime(target.instances()[0]) is None

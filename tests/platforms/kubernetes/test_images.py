@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
-RECIPES = sorted(PLATFORM.rglob("*Containerfile"))
+RECIPES = sorted(PLATFORM_FOLDER.rglob("*Containerfile"))
 
 
 def empty_stages(recipe: str) -> list[str]:

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.platforms.file.platform_file import schema
-from chaosblink.system.schemas import problems
+from chaosblink.system.schemas import schema_problems
 from tests.support.kubernetes.fake_api import CONTEXT
 
 Json = dict[str, Any]
@@ -64,7 +64,7 @@ def described(api: Any, *parts: tuple[list[Json], list[Json]]) -> str:
     assert result.exit_code == 0, result.output
     assert {method for method, _ in api.asked} == {"GET"}
     content = yaml.safe_load(result.output)
-    assert not list(problems(content, schema(content or {})))
+    assert not list(schema_problems(content, schema(content or {})))
     return result.output
 
 

@@ -225,7 +225,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     Container(cluster, ["2026-01-01T00:00:01.1Z round 1\n"], exit_code=137)
     judged: list[Path] = []
     monkeypatch.setattr(cluster_life.run_folder, "write_and_print_report", judged.append)
-    monkeypatch.setattr(cluster_life.run_folder, "RUNS", tmp_path / "here")
+    monkeypatch.setattr(cluster_life.run_folder, "RUNS_FOLDER", tmp_path / "here")
     monkeypatch.setattr(jobs, "open_run_volume", lambda api, _: contextlib.nullcontext(RunVolume(api, "reader")))
     monkeypatch.setattr(ReleaseJob, "__init__", _named(ReleaseJob.__init__))
     assert cluster_life.Cluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137

@@ -18,7 +18,7 @@ from blinkchamber.cluster import values
 from blinkchamber.cluster.release_listing import REFUSING_ADDRESS
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.cli import main
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, TRUSTED_CA_VARIABLE
 from chaosblink.platforms import CONTEXT_VARIABLE as CONTEXT_VARIABLE
 from chaosblink.platforms import TARGET_VARIABLE, Instance, PlatformError, open_target
 from chaosblink.platforms.kubernetes import api as api_calls
@@ -149,11 +149,11 @@ def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
 
     monkeypatch.setattr("kubernetes.config.load_incluster_config", inside)
     monkeypatch.setattr(names, "VOLUME_PATH", tmp_path)
-    monkeypatch.setattr(names, "MOUNTED", tmp_path)
+    monkeypatch.setattr(names, "POD_MOUNTS_FOLDER", tmp_path)
     (tmp_path / "values").mkdir()
     (tmp_path / "values" / "values.yaml").write_text("tls: {everywhere: false}")
-    monkeypatch.setenv(TRUSTED_CA, "")  # these two are set where the platform is opened
-    monkeypatch.setenv(BY_ADDRESS, "")
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, "")  # these two are set where the platform is opened
+    monkeypatch.setenv(BY_ADDRESS_VARIABLE, "")
     with pytest.raises(PlatformError, match="not the one that was named"):
         open_target()
     monkeypatch.setenv(names.CLUSTER_UID_VARIABLE, "cluster-uid")

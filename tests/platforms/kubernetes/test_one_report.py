@@ -55,7 +55,7 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
             record(command[0], run_folder.create(plain, {"seed": None}, folder=folder))
         return 0, [folder]
 
-    monkeypatch.setattr(run_folder, "RUNS", tmp_path / "runs")
+    monkeypatch.setattr(run_folder, "RUNS_FOLDER", tmp_path / "runs")
     monkeypatch.setattr(cluster_life.Cluster, "_run", in_a_job)
     monkeypatch.setattr(cluster_life, "running_node_driver", lambda *_: nullcontext(""))
     monkeypatch.setattr(job.cluster, "program", str)

@@ -13,7 +13,7 @@ import pytest
 from blinkchamber.clients import credentials, routes
 from blinkchamber.rounds import forms_watch
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.spec import Spec, read_secret_file
 from chaosblink.clients.workload import login_path
 from chaosblink.history import read_operations
 from chaosblink.products.identity.login_path import LoginPath
@@ -71,7 +71,7 @@ def target(fake: Fake, certificate: Path, tmp_path: Path, monkeypatch: pytest.Mo
 def test_ids_and_secrets_are_read_from_vault_once(fake: Fake, target: SimpleNamespace) -> None:
     route = credentials.route_with_client_ids(target)
     assert (route.client_id, route.api_client_id, route.login_client_id) == ("1", "2", "3")
-    assert (secret(route.login_client_token_file), secret(route.api_secret_file)) == ("t", "s")
+    assert (read_secret_file(route.login_client_token_file), read_secret_file(route.api_secret_file)) == ("t", "s")
     assert Path(route.api_secret_file).stat().st_mode & 0o777 == 0o600
     fake.status_of["approle"] = 503
     assert credentials.route_with_client_ids(target) == route

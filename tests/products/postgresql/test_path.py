@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import HELD_BACK, Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations, read_transfers
@@ -53,7 +53,7 @@ def probe(
     async def run() -> None:
         path = PathSpec(f"postgresql/{kind}", every_ms, deadline_ms, connections=4)
         recorder, stopping = Recorder(Path(spec.folder), [path.path]), asyncio.Event()
-        prober = Prober(path, path_of(spec, path), recorder, "t")
+        prober = Prober(path, make_client(spec, path), recorder, "t")
         loop = asyncio.get_running_loop()
         probing = asyncio.create_task(prober.run(time.monotonic_ns(), stopping))
         await asyncio.sleep(seconds / 2)

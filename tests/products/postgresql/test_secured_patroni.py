@@ -83,7 +83,7 @@ def test_a_run_learns_the_ttl_without_a_superuser(cluster, tmp_path):
         target,
         _,
     ):
-        assert components.of(target, "postgresql").waits()[0].most_ms == 20_000
+        assert components.for_target(target, "postgresql").waits()[0].most_ms == 20_000
 
 
 def test_a_dead_member_of_etcd_is_noticed(cluster, tmp_path):

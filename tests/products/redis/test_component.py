@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.components import of
+from chaosblink.components import for_target
 from chaosblink.faults import FaultError
 from chaosblink.faults.effect import snapshot_victim
 from chaosblink.faults.pause import Pause
@@ -17,7 +17,7 @@ from tests.support.servers.process_redis import redis_set as redis_set
 
 
 def test_each_server_reports_its_role(redis_set: ProcessTarget) -> None:
-    redis = of(redis_set, "redis")
+    redis = for_target(redis_set, "redis")
     assert {i.name: redis.role(i) for i in redis.instances()} == {
         "redis-master-0": "master",
         "redis-replica-0": "replica",
@@ -25,8 +25,8 @@ def test_each_server_reports_its_role(redis_set: ProcessTarget) -> None:
 
 
 def test_a_complete_set_the_sentinels_agree_on_is_redundant(redis_set: ProcessTarget) -> None:
-    until(lambda: of(redis_set, "redis").redundant().ok, 60, "redis is redundant")
-    until(lambda: of(redis_set, "sentinel").redundant().ok, 60, "sentinel is redundant")
+    until(lambda: for_target(redis_set, "redis").redundant().ok, 60, "redis is redundant")
+    until(lambda: for_target(redis_set, "sentinel").redundant().ok, 60, "sentinel is redundant")
 
 
 def test_a_selector_finds_the_current_holder_of_a_role(redis_set: ProcessTarget) -> None:
@@ -78,19 +78,19 @@ def test_a_name_selects_one_server_or_lists_the_others(redis_set: ProcessTarget)
 
 
 def test_the_bound_comes_from_the_live_settings(redis_set: ProcessTarget) -> None:
-    bound = of(redis_set, "redis").bound()
+    bound = for_target(redis_set, "redis").bound()
     assert bound.inputs["down_after_ms"] == 60_000
     assert bound.inputs["a_lost_election_adds_ms"] == 6000
     assert bound.ms == 60_000 + 500 + 1000 + 2000
 
 
 def test_the_bound_waits_for_a_quorum_of_sentinels(redis_set: ProcessTarget) -> None:
-    sentinel = of(redis_set, "sentinel")
+    sentinel = for_target(redis_set, "sentinel")
     waits = []
     for instance in sentinel.instances()[1:]:
         with sentinel.client(instance) as client:
             client.execute_command("SENTINEL SET", "set-1", "down-after-milliseconds", 65_000)
-        waits.append(of(redis_set, "redis").bound().inputs["down_after_ms"])
+        waits.append(for_target(redis_set, "redis").bound().inputs["down_after_ms"])
     for instance in sentinel.instances():
         with sentinel.client(instance) as client:
             client.execute_command("SENTINEL SET", "set-1", "down-after-milliseconds", 60_000)
@@ -98,11 +98,11 @@ def test_the_bound_waits_for_a_quorum_of_sentinels(redis_set: ProcessTarget) -> 
 
 
 def test_versions_come_from_the_servers(redis_set: ProcessTarget) -> None:
-    assert of(redis_set, "redis").version() == of(redis_set, "sentinel").version() != ""
+    assert for_target(redis_set, "redis").version() == for_target(redis_set, "sentinel").version() != ""
 
 
 def test_a_paused_replica_has_no_role_and_breaks_redundancy(redis_set: ProcessTarget) -> None:
-    redis, pause = of(redis_set, "redis"), Pause(redis_set)
+    redis, pause = for_target(redis_set, "redis"), Pause(redis_set)
     effect = pause.inject([snapshot_victim(redis_set, redis_set.named("redis-replica-0"))])
     try:
         assert redis.role(redis_set.named("redis-replica-0")) == ""
@@ -118,8 +118,8 @@ def test_a_paused_replica_has_no_role_and_breaks_redundancy(redis_set: ProcessTa
 def test_a_silent_sentinel_makes_the_bound_unknown(redis_set: ProcessTarget) -> None:
     redis_set.stop(redis_set.named("sentinel-2"))
     with pytest.raises(PlatformError, match="sentinel-2 did not report"):
-        of(redis_set, "redis").bound()
-    assert "sentinel-2" in of(redis_set, "sentinel").redundant().why
+        for_target(redis_set, "redis").bound()
+    assert "sentinel-2" in for_target(redis_set, "sentinel").redundant().why
     with pytest.raises(FaultError, match="already down"):
         snapshot_victim(redis_set, redis_set.named("sentinel-2"))
     redis_set.start(redis_set.named("sentinel-2"))

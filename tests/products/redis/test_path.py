@@ -16,8 +16,8 @@ import redis
 import uvloop
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.final_reads import read_all_stores
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
@@ -52,7 +52,9 @@ def spec(
 async def probe(spec: Spec, path: PathSpec, during: object) -> list[Operation]:
     """Operations of one path while `during` (an async function) runs."""
     recorder, stopping = Recorder(Path(spec.folder), [path.path]), asyncio.Event()
-    probing = asyncio.create_task(Prober(path, path_of(spec, path), recorder, "t").run(time.monotonic_ns(), stopping))
+    probing = asyncio.create_task(
+        Prober(path, make_client(spec, path), recorder, "t").run(time.monotonic_ns(), stopping)
+    )
     await during()  # type: ignore[operator]
     stopping.set()
     await probing
@@ -65,7 +67,7 @@ def test_acknowledged_ids_are_the_elements_of_the_list(spec: Spec, kind: int) ->
     patient = replace(spec.paths[kind], deadline_ms=AMPLE_MS)
     operations = asyncio.run(probe(spec, patient, lambda: asyncio.sleep(0.5)))
     assert {(op.outcome, op.server) for op in operations} == {("ok", "redis-master-0")}
-    read = read_all(spec)[0]
+    read = read_all_stores(spec)[0]
     assert (read.store, read.instance, read.role, read.complete) == ("redis-1", "redis-master-0", "master", True)
     assert sorted(read.ids) == sorted(op.id for op in operations)
 
@@ -143,7 +145,7 @@ def test_writers_leave_a_sentinel_that_is_cut_off_with_its_master(tmp_path: Path
         spec = Spec("run", str(tmp_path), [], instances).using(RedisRoute(str(password_file)))
 
         async def write_twice() -> str:
-            writer, second = path_of(spec, PathSpec("redis-1/persistent", 10, 30_000)), Attempt("2", 0, 0, 30)
+            writer, second = make_client(spec, PathSpec("redis-1/persistent", 10, 30_000)), Attempt("2", 0, 0, 30)
             with pytest.raises(redis.ResponseError, match="NOREPLICAS"):
                 await writer.operate(Attempt("1", 0, 0, 30))
             await writer.operate(second)

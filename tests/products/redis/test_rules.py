@@ -370,6 +370,6 @@ def test_questions_that_wait_for_a_core_get_more_time():
         try:
             os.sched_setaffinity(rival.pid, core)
             calls = SharedCalls(1)
-            assert calls.result(calls.start(calls.fairly, starved)) == "answered"
+            assert calls.result(calls.start(calls.retry_if_stalled, starved)) == "answered"
         finally:
             rival.kill()

@@ -6,7 +6,7 @@ import asyncio
 import time
 from pathlib import Path
 
-from chaosblink.clients.paths import path_of
+from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import read_operations
@@ -23,7 +23,7 @@ def write(spec, name, meanwhile, every_ms=20, last_answer_ms=LAST_ANSWER_MS):
         path = PathSpec(name, every_ms, last_answer_ms, connections=3)
         recorder, stopping = Recorder(Path(spec.folder), [name]), asyncio.Event()
         writing = asyncio.create_task(
-            PatientProber(path, path_of(spec, path), recorder, "t").run(time.monotonic_ns(), stopping)
+            PatientProber(path, make_client(spec, path), recorder, "t").run(time.monotonic_ns(), stopping)
         )
         try:
             await asyncio.to_thread(meanwhile, recorder.counts[name])

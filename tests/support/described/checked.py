@@ -18,7 +18,7 @@ from chaosblink.components import tls
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.runs import preflight as tried
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.shop import box
@@ -37,13 +37,13 @@ def start(stack, command):
 @pytest.fixture
 def check(shop, monkeypatch, tmp_path):
     """Return a function that runs the command on some entries as the suite's pod would."""
-    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
+    for variable in (tls.TRUSTED_CA_VARIABLE, tls.BY_ADDRESS_VARIABLE, tls.CLIENT_CERT_VARIABLE):
         monkeypatch.setenv(variable, "")
     monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: api_for_context(CONTEXT))
     monkeypatch.setattr("chaosblink.platforms.kubernetes.target._last_opened", {})
     monkeypatch.setattr(names, "VOLUME_PATH", tmp_path)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    monkeypatch.setenv(DESCRIPTION, str(shop.file))
+    monkeypatch.setenv(PLATFORM_FILE_VARIABLE, str(shop.file))
     shop.file.with_name("granted").touch()
     monkeypatch.setattr(names, "in_pod", lambda: True)
     monkeypatch.setattr(lease, "hold_lease", lambda *_: ExitStack())

@@ -13,5 +13,5 @@ def client_of(folder, text, token=TOKEN):
     [(name, told)] = platform_file.read(written(folder, SERVERS + text)).paths.items()
     services = {f"http-{name}": path_service.service_of_path(name, told, lambda *_: token, folder)}
     spec = Spec("run", str(folder), [], [], services=services)
-    spec.paths.extend(workload.own_paths(spec))
+    spec.paths.extend(workload.application_paths(spec))
     return spec, spec.paths[0]

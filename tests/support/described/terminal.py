@@ -14,7 +14,7 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from chaosblink.platforms.kubernetes import names
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from tests.support.described import cluster
 from tests.support.described.cluster import call, kubectl
 from tests.support.described.guide import ROOT
@@ -66,7 +66,7 @@ class Run:
 
     def __init__(self, file: str, words: str) -> None:
         self.said = typed(f"chaosblink run --context mine --platform {file} --rounds 1 --slow-machine {words}", 0, 1)
-        self.folder = max(RUNS.glob("*-described"))
+        self.folder = max(RUNS_FOLDER.glob("*-described"))
         self._verdicts = json.loads((self.folder / "verdicts.json").read_text())
         self.page = (self.folder / "index.html").read_text()
         assert {each["verdict"] for each in self._verdicts if each["promise"].startswith("fault-")} == {"pass"}

@@ -15,7 +15,7 @@ def caller(tmp_path, monkeypatch):
 
     def export(name, value):
         monkeypatch.setenv(name, str(value))
-        monkeypatch.setitem(environment.CALLERS, name, str(value))
+        monkeypatch.setitem(environment.CALLERS_ENVIRONMENT, name, str(value))
 
     before = dict(os.environ)
     export("CHAOSBLINK_STATE", tmp_path / "state")

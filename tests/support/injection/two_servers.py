@@ -12,7 +12,7 @@ import pytest
 
 from blinkchamber.local import network
 from blinkchamber.local.target import LocalTarget, processes_of
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.injection.agent.node import Node
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.platforms import Instance
@@ -52,8 +52,8 @@ class TwoServers(ProcessTarget):
 def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
     if why := network.why_no_namespaces():
         pytest.skip(why)
-    monkeypatch.setenv(TRUSTED_CA, "")
-    monkeypatch.setattr("chaosblink.products.redis.server.PATIENCE_S", 30.0)
+    monkeypatch.setenv(TRUSTED_CA_VARIABLE, "")
+    monkeypatch.setattr("chaosblink.products.redis.server.REPLY_TIMEOUT_S", 30.0)
     prefix = next(
         each
         for each in [*network.candidate_prefixes()][::-1]

@@ -12,7 +12,7 @@ from chaosblink.system import environment
 from chaosblink.waiting import until
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
-environment.isolate()
+environment.drop_foreign_variables()
 beside = MaintenanceCommand(["sh", "-c", sys.argv[1]], Path())
 with beside.when_ready(lambda text: Path("said").write_text(text)):
     Path("ready").touch()

@@ -17,7 +17,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from chaosblink.components.tls import trust
+from chaosblink.components.tls import context_trusting
 from chaosblink.waiting import Timeout, repeating_in_background, until
 from tests.support.claims import free_port
 from tests.support.servers.vault_servers import BAO
@@ -214,7 +214,9 @@ class VaultCluster(_Declared):
     def set_up(self):
         ca = self.folder / "ca.crt"
         options = {"trust_env": False, "limits": httpx.Limits(max_keepalive_connections=0)}
-        self.client = self.stack.enter_context(httpx.Client(verify=trust(ca) if self.tls else True, **options))
+        self.client = self.stack.enter_context(
+            httpx.Client(verify=context_trusting(ca) if self.tls else True, **options)
+        )
         (self.folder / "seal.key").write_bytes(os.urandom(32))
         for name in self.names:
             (self.folder / f"{name}.json").write_text(self.filled(json.dumps(self._configuration(name)), name))

@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink.platforms import Instance
-from chaosblink.system.certificates import builder
+from chaosblink.system.certificates import unsigned_certificate
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 
@@ -221,10 +221,10 @@ def instances(redis_server: Server, sentinel: Server, postgresql: Server) -> lis
 
 
 def authority_without_key_usage(name, key, lifetime):
-    """Return a CA that strict verification rejects; it takes the arguments of `certificates.authority`."""
+    """Return a CA that strict verification rejects; it takes the arguments of `certificates.self_signed_ca`."""
     subject = x509.Name.from_rfc4514_string(f"CN={name}")
     return (
-        builder(subject, subject, key, lifetime)
+        unsigned_certificate(subject, subject, key, lifetime)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .sign(key, hashes.SHA256())

@@ -36,7 +36,7 @@ AURORA_REFUSES = (
 def _issued(name, issuer=None, hosts=()):
     key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
     signer, by = issuer or (key, None)
-    made = certificates.builder(subject, by.subject if by else subject, key, timedelta(days=1))
+    made = certificates.unsigned_certificate(subject, by.subject if by else subject, key, timedelta(days=1))
     made = made.add_extension(x509.BasicConstraints(not issuer, None), critical=True)
     made = made.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     made = made.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.components import of
+from chaosblink.components import for_target
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
 from tests.support.process_target import ProcessTarget
@@ -23,7 +23,7 @@ def redis_set(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessTarge
     made = ProcessTarget(state)
     made.add(*_redis(state, "redis-master-0", "127.61.0.1", ""))
     made.add(*_redis(state, "redis-replica-0", "127.61.0.2", f"replicaof 127.61.0.1 {PORT}"))
-    until(lambda: of(made, "redis").healthy(made.named("redis-replica-0")), 60, "the replica is attached")
+    until(lambda: for_target(made, "redis").healthy(made.named("redis-replica-0")), 60, "the replica is attached")
     for ordinal in range(3):
         made.add(*_sentinel(state, ordinal))
     yield made

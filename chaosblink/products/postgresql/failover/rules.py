@@ -33,7 +33,7 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
-from chaosblink.discovery.members import is_own_address, is_tied_to
+from chaosblink.discovery.members import clients_are_pinned_to, is_own_address
 from chaosblink.products.postgresql import pgbouncer
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover.patroni import Patroni
@@ -268,7 +268,7 @@ def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Fo
     cluster = manager_of(servers)
     listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in entrances)]
     may_move = not cluster.name  # an unknown manager may take the address along
-    if is_tied_to(leader, entrances) and not may_move:
+    if clients_are_pinned_to(leader, entrances) and not may_move:
         fix = "name a proxy that follows the primary, or list every server in `service`"
         yield Finding(f"the service is the address of {leader.name} itself", fix)
     elif len(listed) == len(entrances) > 1:  # the address is a list of the servers themselves

@@ -17,7 +17,7 @@ from ipaddress import ip_address, ip_network
 
 from psycopg.conninfo import conninfo_to_dict
 
-from chaosblink.components import names
+from chaosblink.components import dns_cache
 from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, NotUnderstood, Servers, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
@@ -250,7 +250,7 @@ class Manager:
             if rows:
                 user = rows[0]["usename"]
                 hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
-                if own := [host for host in (*hosts, follower.address) if names.is_address(host)]:
+                if own := [host for host in (*hosts, follower.address) if dns_cache.is_ip_address(host)]:
                     return [(user, "" if ip_address(address).is_loopback else address) for address in own]
         return [("", "")]
 
@@ -285,7 +285,7 @@ def is_loopback(host: str) -> bool:
 
 def runs_on(server: Instance, host: str) -> bool:
     """Return whether a host's name or address is that of a server."""
-    return server.is_at(host) or (not names.is_address(host) and server.address in names.addresses(host))
+    return server.is_at(host) or (not dns_cache.is_ip_address(host) and server.address in dns_cache.addresses(host))
 
 
 def is_machine_of(servers: Servers, server: Instance, host: str) -> bool:

@@ -28,7 +28,7 @@ from chaosblink.history import FinalRead
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
-from chaosblink.system.child_process import what_went_wrong
+from chaosblink.system.child_process import errors_in_log
 from chaosblink.waiting import wait_or_fail
 
 RESTORED_SERVER_PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
@@ -85,7 +85,7 @@ class Backups:
                 output.append(line)
                 sys.stderr.write(line)
             else:
-                why = what_went_wrong("".join(output)) or "the drill gave no reason"
+                why = errors_in_log("".join(output)) or "the drill gave no reason"
                 raise PlatformError(f"the backup of {store} could not be restored: {why}")
             try:
                 yield int(line.removeprefix(READY_LINE_PREFIX)) / 1000
@@ -135,7 +135,7 @@ class Backups:
 
 def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
     """Return the ids that a restored server holds of a round's writes; a failure is part of the result."""
-    reader = stores.of(spec, store)
+    reader = stores.store_named(spec, store)
     try:
         reader.position(server)  # a store may log in here
         return FinalRead(store, server.name, RESTORED_ROLE, time.monotonic_ns(), reader.ids(server))

@@ -17,7 +17,7 @@ import yaml
 
 from blinkchamber.chart import chart_names
 from chaosblink import components
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import SERVICE_GUARANTEES, Instance, Service, authority
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
@@ -28,7 +28,7 @@ Entry = dict[str, Any]
 def platform_file_of(target: Target) -> str:
     """Return a platform file, with comments for what the format cannot say. It holds no secret's value."""
     head = f"# The platform {target.name}. A run without --platform reads this from the platform itself."
-    described = [name for name in target.components() if name in components.describable()]
+    described = [name for name in target.components() if name in components.platform_file_kinds()]
     entries = [
         yaml.safe_dump({name: component_entry(target, name)}, sort_keys=False) + _comments(target, name)
         for name in described
@@ -43,7 +43,7 @@ def platform_file_of(target: Target) -> str:
 
 def component_entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
-    product = components.entry_of(component)  # says which keys an entry of this component takes
+    product = components.entry_class(component)  # says which keys an entry of this component takes
     service = target.services().get(component, Service())
     settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
     if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
@@ -87,7 +87,7 @@ def _location_of_pods(target: Target, component: str, files: dict[str, Path]) ->
         "selector": ",".join(f"{label}={value}" for label, value in selector.items()),
         "container": first_server.container_name,
     }
-    if keys := {name: file.name for name, file in files.items() if name != CA}:
+    if keys := {name: file.name for name, file in files.items() if name != CA_CERT_KEY}:
         location |= {"secret": chart_names.PASSWORDS_SECRET, "keys": keys}
     return location
 
@@ -98,7 +98,7 @@ def _servers_in_entry(target: Target, component: str) -> list[Instance]:
 
 
 def _account_keys(component: str) -> tuple[str, ...]:
-    product = components.entry_of(component)
+    product = components.entry_class(component)
     return (*product.account, *product.optional_account)
 
 

@@ -20,9 +20,9 @@ from typing import Any, NamedTuple
 import psutil
 
 from blinkchamber.components.identity import runs_real_zitadel
-from chaosblink.observer.machine import slowness
-from chaosblink.system.environment import for_tools
-from chaosblink.system.limits import allowed_cores, control_groups, numbers_in, real_cores
+from chaosblink.observer.machine import measure_slowness
+from chaosblink.system.environment import tool_environment
+from chaosblink.system.limits import allowed_cores, control_groups, numbers_in, physical_cores
 
 GIB = 2**30
 
@@ -176,7 +176,7 @@ def this_machine(root: Path = Path("/")) -> MachineResources:
     for group in control_groups("pids", root):
         for maximum in numbers_in(group / "pids.max"):
             processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
-    cores = min(allowed_cores(root), real_cores(root))
+    cores = min(allowed_cores(root), physical_cores(root))
     return MachineResources(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
 
 
@@ -184,7 +184,7 @@ def scaled_to_speed(machine: MachineResources) -> MachineResources:
     """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
     from chaosblink.judgement.checkers.slowness import SLOW  # the checkers are slow to import
 
-    factor = slowness()
+    factor = measure_slowness()
     return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW else machine
 
 
@@ -193,10 +193,10 @@ def _container_engine_vm() -> MachineResources:
     for engine, fields in (("docker", "{{.NCPU}} {{.MemTotal}}"), ("podman", "{{.Host.CPUs}} {{.Host.MemTotal}}")):
         with suppress(OSError, ValueError, subprocess.SubprocessError):
             command = [engine, "info", "--format", fields]
-            output = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
+            output = subprocess.check_output(command, env=tool_environment(), stderr=subprocess.DEVNULL, timeout=30)
             threads, memory = map(int, output.split())
-            return MachineResources(min(threads, real_cores()), memory / GIB)
-    return MachineResources(real_cores(), psutil.virtual_memory().total / GIB)
+            return MachineResources(min(threads, physical_cores()), memory / GIB)
+    return MachineResources(physical_cores(), psutil.virtual_memory().total / GIB)
 
 
 def _statistic(file: Path, name: str) -> float:

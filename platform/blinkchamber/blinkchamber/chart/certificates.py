@@ -8,7 +8,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.system.certificates import authority, issue_files, private_pem
+from chaosblink.system.certificates import issue_files, private_pem, self_signed_ca
 from chaosblink.system.state import write_private
 
 DEFAULT_LIFETIME = datetime.timedelta(days=30)
@@ -27,7 +27,7 @@ class CertificateAuthority:
     def __init__(self, platform: str, lifetime: datetime.timedelta = DEFAULT_LIFETIME, renewed: bool = False) -> None:
         self._lifetime = RENEWED_CERTIFICATE_LIFETIME if renewed else lifetime
         self._key = ec.generate_private_key(ec.SECP256R1())
-        self._certificate = authority(f"BlinkChaos CA of {platform}", self._key, lifetime)
+        self._certificate = self_signed_ca(f"BlinkChaos CA of {platform}", self._key, lifetime)
 
     def certificate(self) -> bytes:
         """Return the CA's certificate as PEM."""

@@ -42,8 +42,8 @@ def from_options(files: tuple[Path, ...], sets: tuple[str, ...], set_strings: tu
     for file in files:
         text = text_files.read_text(Path("/dev/stdin") if file == Path("-") else file)
         # Our parser goes first, because it names the line of a mistake and refuses duplicate keys.
-        written = yaml_files.parsed(text, file, written=True)
-        if not isinstance(scalars.meant(written) or {}, dict):
+        written = yaml_files.parse_yaml(text, file, written=True)
+        if not isinstance(scalars.with_yaml_meanings(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
         _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
         of_file = _correct_types(helm_syntax.parse_file(text), written, chart_schema())
@@ -61,7 +61,7 @@ def _refuse_empty_sections(written: Any, defaults_here: Any, file: Path, prefix:
     if not (isinstance(written, dict) and isinstance(defaults_here, dict)):
         return
     for key, inner in written.items():
-        is_empty = isinstance(inner, scalars.Written) and not inner
+        is_empty = isinstance(inner, scalars.UnquotedScalar) and not inner
         if is_empty and isinstance(defaults_here.get(key), dict):
             raise PlatformError(
                 f"{file}, line {inner.line}: {prefix}{key} has no values, so Helm would remove the chart's; "
@@ -78,12 +78,12 @@ def _correct_types(value: Any, written: Any, node: schemas.Schema, name: str = "
     if isinstance(value, dict):
         texts = written if isinstance(written, dict) else {}
         return {
-            key: _correct_types(inner, texts.get(key), schemas.below(node, key, chart_schema()), key)
+            key: _correct_types(inner, texts.get(key), schemas.subschema(node, key, chart_schema()), key)
             for key, inner in value.items()
         }
     if isinstance(value, list):
         items = written if isinstance(written, list) else []
-        item_schema = schemas.below(node, None, chart_schema())
+        item_schema = schemas.subschema(node, None, chart_schema())
         return [_correct_types(inner, item, item_schema) for inner, item in zip_longest(value, items[: len(value)])]
     return _correct_scalar_type(value, written, node, name)
 
@@ -199,7 +199,7 @@ def defaults_by_dotted_key() -> dict[str, str]:
     """Return the keys for `--set` with the chart's values; empty if there is no value or it is a list."""
     values = with_chart_defaults({})
     by_key = {}
-    for key in schemas.keys(chart_schema(), chart_schema()):
+    for key in schemas.dotted_keys(chart_schema(), chart_schema()):
         value: Any = values
         for name in key.split("."):
             value = value.get(name) if isinstance(value, dict) else None
@@ -223,7 +223,7 @@ def _apply_set_option(chosen: Values, option: str, expression: str, as_text: boo
 
 def _check_against_schema(values: Values, source: str = "", partial: bool = False) -> None:
     """Raise PlatformError for values that break the schema. `partial` values may lack required keys."""
-    if wrong := list(schemas.problems(without_nulls(values), chart_schema(), partial)):
+    if wrong := list(schemas.schema_problems(without_nulls(values), chart_schema(), partial)):
         raise PlatformError(f"{source}{'; '.join(wrong)} (see platform/chart/values.yaml)")
 
 

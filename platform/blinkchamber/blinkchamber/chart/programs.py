@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import for_tools, minimal
-from chaosblink.system.state import state_root, unwritable
+from chaosblink.system.environment import server_environment, tool_environment
+from chaosblink.system.state import state_root, why_unwritable
 
 ANSWERS_WITHIN_S = 30.0
 """Seconds for a program to print its version; it may have to read 400 MB from a slow disk."""
@@ -30,7 +30,7 @@ class Program(NamedTuple):
     def locate(self, path: str = "") -> Path:
         """Return the program at `path` or on the PATH, without running it; PlatformError if there is none."""
         wanted = os.path.expanduser(path) or self.name  # noqa: PTH111 - Path.expanduser raises for an unknown user
-        program = shutil.which(wanted, path=for_tools()["PATH"])
+        program = shutil.which(wanted, path=tool_environment()["PATH"])
         if not program:
             where = f"at {path!r}" if path else "on the PATH"
             raise PlatformError(f"{self.product}'s program is not {where}: {self.how_to_get}")
@@ -43,7 +43,7 @@ class Program(NamedTuple):
         with suppress(OSError, subprocess.SubprocessError):
             output = subprocess.check_output(
                 [program, self.argument],
-                env=minimal(HOME="/"),
+                env=server_environment(HOME="/"),
                 stdin=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 timeout=ANSWERS_WITHIN_S,
@@ -61,6 +61,6 @@ def cache_path(folder: str, name: str) -> Path:
         cache = Path("/var/cache") if is_root else Path.home().absolute() / ".cache"
     program = cache / "chaosblink" / folder / name
     is_cached = os.access(program, os.X_OK)
-    if not is_cached and unwritable(program.parent):
+    if not is_cached and why_unwritable(program.parent):
         return state_root() / folder / name  # beside the platforms' state instead
     return program

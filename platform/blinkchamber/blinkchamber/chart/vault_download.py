@@ -16,7 +16,7 @@ import filelock
 
 from blinkchamber.chart.programs import cache_path
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import of_caller
+from chaosblink.system.environment import user_command_environment
 from chaosblink.system.ownership import usual_umask
 
 
@@ -84,7 +84,7 @@ def _download(package: Package, program: Path) -> None:
         done = subprocess.run(
             [sys.executable, "-P", "-m", f"{__package__}.conda_package", package.path, package.sha256, folder],
             input=os.environ.get(MIRROR) or "conda-forge",
-            env=of_caller(),
+            env=user_command_environment(),
             capture_output=True,
             text=True,
             timeout=WITHIN_S,

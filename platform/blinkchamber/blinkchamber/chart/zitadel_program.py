@@ -18,7 +18,7 @@ from blinkchamber.chart.programs import Program, cache_path
 from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import for_tools, of_caller
+from chaosblink.system.environment import tool_environment, user_command_environment
 
 _RELEASE = "release"
 """The value of zitadel.program that means the official release."""
@@ -73,7 +73,11 @@ def _fetch_release(progress: Callable[[str], None]) -> Path:
     """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
     program = cache_path("zitadel", "zitadel")
     problem = ""  # the script's last line that is not about progress
-    variables = of_caller() | {"PATH": for_tools()["PATH"]} | {name: os.environ.get(name, "") for name in _MIRROR}
+    variables = (
+        user_command_environment()
+        | {"PATH": tool_environment()["PATH"]}
+        | {name: os.environ.get(name, "") for name in _MIRROR}
+    )
     command = ["bash", str(SCRIPTS / "fetch-zitadel.sh"), str(program.parent)]
     with subprocess.Popen(
         command, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"

@@ -27,10 +27,10 @@ from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
 from blinkchamber.local.target import local_platform_names, read_record
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
-from chaosblink.system.environment import for_tools
+from chaosblink.system.environment import tool_environment
 from chaosblink.system.limits import allowed_cores
-from chaosblink.system.locations import PLATFORM
-from chaosblink.system.state import nearest, state_root
+from chaosblink.system.locations import PLATFORM_FOLDER
+from chaosblink.system.state import nearest_existing, state_root
 
 LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"
 PURPOSES = {
@@ -125,7 +125,7 @@ def _machine_checks() -> list[Check]:
     counted = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)  # the hard limit
     root = state_root()
-    disk = psutil.disk_usage(str(nearest(root))).free / 2**30  # the folder may not exist yet
+    disk = psutil.disk_usage(str(nearest_existing(root))).free / 2**30  # the folder may not exist yet
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
         Check("two cores", cores >= 2, counted, (LOCAL, KIND), "clients and servers share them: add cores"),
@@ -263,7 +263,7 @@ def _kind_checks() -> list[Check]:
 
 
 def _kind_packages_check(has_engine: bool) -> Check:
-    lines = [] if has_engine else (PLATFORM / "kind" / "packages.txt").read_text().splitlines()
+    lines = [] if has_engine else (PLATFORM_FOLDER / "kind" / "packages.txt").read_text().splitlines()
     packages = [name for line in lines for name in line.partition("#")[0].split()]
     missing = " ".join(name for name in packages if _output_or_none("dpkg-query", "-W", name) is None)
     installed = f"missing: {missing}" if missing else "all installed"
@@ -281,7 +281,7 @@ def _go_check(has_engine: bool) -> Check:
 
 
 def _which(program: str) -> str:
-    return shutil.which(program, path=f"{for_tools()['PATH']}:/usr/local/go/bin") or ""
+    return shutil.which(program, path=f"{tool_environment()['PATH']}:/usr/local/go/bin") or ""
 
 
 def _version(*command: str) -> str:
@@ -293,7 +293,7 @@ def _version(*command: str) -> str:
 def _output_or_none(*command: str) -> str | None:
     """Return what a program printed; None when it does not run or fails."""
     try:
-        done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, check=False, timeout=10)
+        done = subprocess.run(command, env=tool_environment(), capture_output=True, text=True, check=False, timeout=10)
     except (OSError, subprocess.TimeoutExpired):
         return None
     return None if done.returncode else done.stdout + done.stderr

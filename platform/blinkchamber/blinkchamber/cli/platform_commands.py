@@ -22,7 +22,7 @@ from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import exclusive_use
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 
 
 @click.command()
@@ -198,7 +198,7 @@ def _client_variables(instance: Instance, variables: dict[str, str]) -> dict[str
         return {**libpq, "PGPASSFILE": f"{variables['DATA']}/pgpass"}
     if instance.component in ("redis", "sentinel"):
         program = shutil.which("redis-cli", path=variables["PATH"]) or "redis-cli"
-        return {"REDIS_CLI": program, "PATH": f"{PLATFORM}/local/clients{os.pathsep}{variables['PATH']}"}
+        return {"REDIS_CLI": program, "PATH": f"{PLATFORM_FOLDER}/local/clients{os.pathsep}{variables['PATH']}"}
     return {}
 
 

@@ -6,7 +6,7 @@ import contextlib
 import signal
 import subprocess
 
-from chaosblink.system.interrupts import postponed
+from chaosblink.system.interrupts import interrupts_postponed
 
 ENDS_WITHIN_S = 15
 """Seconds for the program to end after SIGTERM."""
@@ -21,7 +21,7 @@ def exit_code_of(command: list[str], variables: dict[str, str]) -> int:
     signal.signal(signal.SIGINT, lambda *_: None)  # not SIG_IGN, which the program would inherit
     program = None
     try:
-        with postponed():  # an interrupt in here would leave a process that we cannot end
+        with interrupts_postponed():  # an interrupt in here would leave a process that we cannot end
             program = subprocess.Popen(command, env=variables)
         code = program.wait()
     except KeyboardInterrupt:  # our command line raises it for SIGTERM and SIGHUP too

@@ -22,10 +22,10 @@ from rich.live import Live
 from rich.table import Table
 
 from blinkchamber.clients.routes import login_route
-from chaosblink.clients.connections import Attempt, turns
-from chaosblink.components import LEADING
+from chaosblink.clients.connections import Attempt, rotate_addresses
+from chaosblink.components import LEADER_ROLES
 from chaosblink.history import Event
-from chaosblink.observer.watches import Watches
+from chaosblink.observer.watches import RolePollers
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed, Tokens
 from chaosblink.products.identity.login_path import log_in, seeded_people
@@ -115,7 +115,7 @@ UNHEALTHY_ROLES = ("no answer", "sealed", "waiting")
 def _colour(role: str) -> str:
     if role in UNHEALTHY_ROLES:
         return "red"
-    return "bold green" if role in LEADING else "default"
+    return "bold green" if role in LEADER_ROLES else "default"
 
 
 def watch(target: Target, seconds: float | None, console: Console) -> None:
@@ -149,17 +149,17 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
     console.print(board.summary(), markup=False, highlight=False)
 
 
-def _role_observer(target: Target, board: Board) -> Watches:
+def _role_observer(target: Target, board: Board) -> RolePollers:
     """Return the observer, which asks each server for its role and passes the answers to `board.event`."""
     spec = specs.observer_spec(target, target.state, [])
-    return Watches(replace(spec, others_hz=ROLES_HZ, patience_ms=ROLE_TIMEOUT_S * 1000), board)
+    return RolePollers(replace(spec, others_hz=ROLES_HZ, patience_ms=ROLE_TIMEOUT_S * 1000), board)
 
 
 async def _log_in_forever(target: Target, board: Board) -> None:
     """Start a login every second, even if the last one has not ended."""
     route = login_route(target)
     under_way = set()  # asyncio keeps only weak references to tasks
-    proxy_addresses = turns(route.address)  # each login starts with another one
+    proxy_addresses = rotate_addresses(route.address)  # each login starts with another one
     tls_context = route.trust()
     for number, person in enumerate(cycle(seeded_people(route))):
         attempt = Attempt(id="watch", due=number, start=0, deadline_s=LOGIN_DEADLINE_S)  # notes the current step

@@ -29,15 +29,15 @@ from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components.mail import HOST
-from chaosblink.clients.connections import Attempt, Path, Refused, turns
+from chaosblink.clients.connections import Attempt, Path, Refused, rotate_addresses
 from chaosblink.clients.paths import PathKind
-from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
 from chaosblink.clients.stores.store import Reader
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
 from chaosblink.instances import Instance
 from chaosblink.recording.files import HISTORY
-from chaosblink.system.child_process import take_precedence
+from chaosblink.system.child_process import raise_priority
 from chaosblink.waiting import Timeout, until
 
 USER_COUNT = 8
@@ -66,9 +66,9 @@ SUBJECTS = (
 )
 
 
-def mail_tls_context(ca_file: str) -> tls.Trust:
+def mail_tls_context(ca_file: str) -> tls.ReloadingContext:
     """Return a context for the fronts; OSError or SSLError when the file cannot be used."""
-    return tls.trust(ca_file, HOST, tls.CHEAP_CURVE)
+    return tls.context_trusting(ca_file, HOST, tls.CHEAP_CURVE)
 
 
 def compose_mail(run: str, mail_id: str, sender: str, recipient: str) -> bytes:
@@ -121,11 +121,11 @@ class MailPath(Path):
         self._route = MailRoute.of(spec)
         self._operation = operations[chosen]
         self._context = mail_tls_context(self._route.ca_file)
-        self._fronts = turns(self._route.address)  # yields all addresses, each time beginning with another
-        self._password = secret(self._route.password_file)
+        self._fronts = rotate_addresses(self._route.address)  # yields all addresses, each time beginning with another
+        self._password = read_secret_file(self._route.password_file)
         self._people = itertools.cycle(mail_addresses(self._route))
         self._sending = threading.Lock()  # keeps a thread from starting DATA while `verdict` decides
-        self._threads = ThreadPoolExecutor(MAX_IN_FLIGHT, initializer=take_precedence)
+        self._threads = ThreadPoolExecutor(MAX_IN_FLIGHT, initializer=raise_priority)
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
@@ -259,7 +259,7 @@ class Mailboxes(Reader):
     def _fetch(self, instance: Instance, part: str) -> list[bytes]:
         """Return one IMAP data item, such as the body, of each of this run's mails in all mailboxes."""
         parts = []
-        password = secret(self._route.password_file)
+        password = read_secret_file(self._route.password_file)
         for person in mail_addresses(self._route):
             with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
                 client.login(person, password)

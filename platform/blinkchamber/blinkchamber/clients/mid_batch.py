@@ -33,12 +33,12 @@ def consumer_mid_batch(target: Target) -> Iterator[None]:
     Timeout if no batch arrived; PlatformError if the consumer has no batch at the end, so nothing was interrupted.
     """
     try:
-        with components.of(target, "postgresql").client() as database, database.transaction():
+        with components.for_target(target, "postgresql").client() as database, database.transaction():
             database.execute(HOLD)
             # The lock is held until the transaction ends. Wait until the consumer is blocked by it.
             until(lambda: database.execute(WAITS).fetchone()[0], WITHIN_S, "the consumer is mid-batch", every=0.05)
             yield
-            with components.of(target, "redis").client() as redis:
+            with components.for_target(target, "redis").client() as redis:
                 redis.execute_command("SELECT", EVENTS_DATABASE)
                 if not any(redis.llen(key) for key in PROCESSING_LISTS):
                     raise PlatformError("no batch is in a processing list: the consumer was not hit mid-batch")

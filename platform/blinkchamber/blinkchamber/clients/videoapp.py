@@ -20,7 +20,7 @@ import httpx
 
 from blinkchamber.clients import film as films
 from blinkchamber.components.videoapp import HOST
-from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.connections import Attempt, rotate_addresses
 from chaosblink.clients.https import session
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
@@ -71,7 +71,7 @@ class VideoappPath:
         self._route = LoginRoute.of(spec)
         self._source = films.FILM
         self._context = self._route.trust()
-        self._addresses = turns(self._route.address)  # yields all proxies, each time beginning with another
+        self._addresses = rotate_addresses(self._route.address)  # yields all proxies, each time beginning with another
         self._limit = path.connections
         self._http: aiohttp.ClientSession | None = None
         self._numbers = count()

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import psutil
 
-from chaosblink.system.interrupts import postponed, undisturbed
+from chaosblink.system.interrupts import interrupts_ignored, interrupts_postponed
 
 ENDS_WITHIN_S = 10
 """Seconds to wait after SIGTERM, and again after SIGKILL."""
@@ -21,12 +21,12 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
     """
     child = None
     try:
-        with postponed():  # an interrupt in here would leave a process that we cannot end
+        with interrupts_postponed():  # an interrupt in here would leave a process that we cannot end
             child = subprocess.Popen(command, env=variables)
         return child.wait()
     except BaseException:
         if child:
-            with undisturbed():  # ignores a second Ctrl-C
+            with interrupts_ignored():  # ignores a second Ctrl-C
                 _end_with_descendants(child.pid)
                 child.wait()
         raise

@@ -22,7 +22,7 @@ from blinkchamber.components import COMPONENT_CLASSES, identity, vault
 from blinkchamber.components.edge import Edge
 from blinkchamber.components.postgresql import PASSWORDS
 from blinkchamber.locations import CHART
-from chaosblink.components.entry import CA as CA_FILE
+from chaosblink.components.entry import CA_CERT_KEY as CA_FILE
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.names import NAMESPACE
 from chaosblink.system import yaml_files

@@ -59,7 +59,7 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
         if on_a_worker(victim):
             return
         target = open_target()
-        component = components.of(target, victim.partition("/")[0])
+        component = components.for_target(target, victim.partition("/")[0])
         with exclusive_use(target), outside_the_round():  # `holding` keeps other runs away
             inject(target, fault, victim)
             rollback(target)

@@ -48,7 +48,7 @@ from chaosblink.platforms.kubernetes.api import CORE, Json, NotFound, api_for_co
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 from chaosblink.waiting import wait_or_fail
 
 Progress = Callable[[str], None]
@@ -87,9 +87,7 @@ def default_values(context: str, zitadel: bool = False) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind_context(context):
         return {}
-    of_kind = merge_keeping_nulls(
-        cheap_security_values(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml")
-    )  # `cheap_security_values`: lighter security
+    of_kind = merge_keeping_nulls(cheap_security_values(), yaml_files.read_yaml(PLATFORM_FOLDER / "kind/values.yaml"))
     parts_that_fit = values_for_fitting_parts(KIND, this_machine(), zitadel)
     return merge_keeping_nulls(of_kind, parts_that_fit)
 

@@ -31,7 +31,7 @@ from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, metadata_in_suite
 from chaosblink.system import subject
-from chaosblink.system.environment import SUMMARY_FOLLOWS, WORKER_PODS
+from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE, WORKER_PODS_VARIABLE
 
 TEMPLATE_VARIABLES = {
     "platform_namespaces": list(chart_names.PLATFORM_NAMESPACES),
@@ -174,9 +174,9 @@ class ReleaseJob(Job):
         image = values.suite_image(deployed)
         variables = {chart_names.NODE_DRIVER_VARIABLE: host}
         if workers:
-            variables[WORKER_PODS] = str(workers)
-        if os.environ.get(SUMMARY_FOLLOWS):
-            variables[SUMMARY_FOLLOWS] = "1"
+            variables[WORKER_PODS_VARIABLE] = str(workers)
+        if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):
+            variables[SUMMARY_FOLLOWS_VARIABLE] = "1"
         pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
         granted = []  # accounts and roles that exist only as long as the Job
         if arguments[0] == "conformance":
@@ -185,5 +185,5 @@ class ReleaseJob(Job):
         # The pod may not read Helm's Secrets, so it gets the release's values in a ConfigMap.
         Applier(api).apply([config_map(chart_names.VALUES_CONFIG_MAP, {"values.yaml": yaml.safe_dump(deployed)})])
         super().__init__(
-            api, name, image, [*granted, *render_template("job", name=name, subject=subject.current(), **pod)]
+            api, name, image, [*granted, *render_template("job", name=name, subject=subject.current_subject(), **pod)]
         )

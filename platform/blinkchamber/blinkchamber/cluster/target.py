@@ -23,7 +23,7 @@ from blinkchamber.chart_target import ChartTarget
 from blinkchamber.cluster import values
 from blinkchamber.cluster.release_listing import ReleaseListing, platform_namespaces
 from blinkchamber.cluster.release_suite import cluster_selection_options, require_chaos_allowed
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.components.tls import BY_ADDRESS_VARIABLE, TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
@@ -85,8 +85,10 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         _copy_edge_configuration(api, state)
         if in_pod():
             # These variables tell the clients how to check the servers' certificates.
-            os.environ[BY_ADDRESS] = "yes"
-            os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
+            os.environ[BY_ADDRESS_VARIABLE] = "yes"
+            os.environ[TRUSTED_CA_VARIABLE] = (
+                str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
+            )
 
     def facts(self) -> dict[str, Any]:
         facts = super().facts()
@@ -102,7 +104,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def too_small(self, cores: int) -> str:
         """Return why an experiment that needs so many cores cannot run; empty if it can. Only kind is checked."""
-        fits = limits.real_cores() >= cores or not chart_names.options_select_kind(self.options)
+        fits = limits.physical_cores() >= cores or not chart_names.options_select_kind(self.options)
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property
@@ -131,7 +133,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def secret(self, name: str) -> str:
         """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
-        if in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
+        if in_pod() and not names.POD_MOUNTS_FOLDER.joinpath("secrets", name).exists():
             content = self.api.secret(*chart_names.VAULT_INIT_SECRET).get(name) or self.every_secret().get(name, b"")
             return content.decode().strip() or self._raise_no_secret(name)
         return self.secret_file(name).read_text().strip()

@@ -32,10 +32,10 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json, api_for_context
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
-from chaosblink.system.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM_FOLDER
 from chaosblink.waiting import wait_or_fail
 
-UPSTREAM = PLATFORM / "upstream"
+UPSTREAM = PLATFORM_FOLDER / "upstream"
 CRD_KIND = "CustomResourceDefinition"
 DEFINED_WITHIN_S = 60
 """Seconds until a cluster serves new kinds of objects."""

@@ -2,8 +2,8 @@
 
 Each class is a `Server` of the engine and a `Deployed`, which adds what is needed to start it on a local platform.
 
-A `Server` can ask its instances for their roles and judge their redundancy. `KNOWN` has the classes that the engine
-and this plug-in register as entry points.
+A `Server` can ask its instances for their roles and judge their redundancy. `SERVER_CLASSES` has the classes that the
+engine and this plug-in register as entry points.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
-from chaosblink.components import KNOWN, Server
+from chaosblink.components import SERVER_CLASSES, Server
 from chaosblink.instances import PlatformError
 
 COMPONENT_NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
@@ -59,9 +59,9 @@ class _Components(Mapping[str, type[Deployed]]):
             raise KeyError(name)
         if subclass := _subclass_for_chart(name):
             return subclass
-        if name not in KNOWN:
+        if name not in SERVER_CLASSES:
             raise PlatformError(f"{name} has a start script: name its class in the entry point chaosblink.components")
-        return _as_deployed(KNOWN[name])
+        return _as_deployed(SERVER_CLASSES[name])
 
     def __iter__(self) -> Iterator[str]:
         return iter(COMPONENT_NAMES)

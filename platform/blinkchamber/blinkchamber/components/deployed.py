@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, Protocol
 
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, Service, Services
 
@@ -84,7 +84,7 @@ class _Account(Service):
 
     @property
     def ca_file(self) -> str:
-        return str(self.target.ca_file) if CA in self.files else ""
+        return str(self.target.ca_file) if CA_CERT_KEY in self.files else ""
 
 
 class Deployed(Server):

@@ -16,7 +16,7 @@ from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from blinkchamber.components.vault import is_hashicorp
 from chaosblink.components.server import Bound, Library
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance
 from chaosblink.products.identity import server
 
@@ -55,7 +55,7 @@ class Identity(server.Identity, Deployed):
         """An HTTP client through the edge, or of one node."""
         from chaosblink.components import https  # httpx is slow to import
 
-        nodes_use_tls = bool(os.environ.get(TRUSTED_CA))
+        nodes_use_tls = bool(os.environ.get(TRUSTED_CA_VARIABLE))
         if instance and not nodes_use_tls:
             plain = https.plain(instance.address, instance.port)
             plain.headers["Host"] = HOST  # ZITADEL finds its instance by it

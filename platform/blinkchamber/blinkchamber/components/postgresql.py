@@ -4,7 +4,7 @@ The guard is our script beside each server. It promotes a standby if repmgrd has
 follower is another script, which restarts PgPool when the primary changes.
 
 This class adds our chart's details to the engine's. `groups` says how a local platform starts the servers. A `Bound`
-is the longest outage that the live settings allow, and a `Wait` is one step of it, for the report.
+is the longest outage that the live settings allow, and a `FailoverWait` is one step of it, for the report.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
 from chaosblink.components.server import Bound, Library
-from chaosblink.components.waits import PROXY, WRITES, Wait
+from chaosblink.components.waits import PROXY_STAGE, WRITES_STAGE, FailoverWait
 from chaosblink.history import STAGE_PROMOTING, STAGE_REJOINING
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import server
@@ -109,11 +109,11 @@ class Postgresql(server.Postgresql, Deployed):
         guarded = super().bound().plus("the guard's interval", guard_ms=GUARD_MS)
         return guarded.plus("PgPool restart with the new primary", pgpool_ms=PGPOOL_MS)
 
-    def _waits_of_service(self) -> list[Wait]:
+    def _waits_of_service(self) -> list[FailoverWait]:
         """Return the steps from a promotion to the first write, each with its least and most milliseconds."""
         return [
-            Wait(WRITES, 0, ATTACH_MS, "A commit waits until a standby follows the new primary"),
-            Wait(PROXY, 0, PGPOOL_MS, "PgPool restarts with each new primary", proxy="PgPool"),
+            FailoverWait(WRITES_STAGE, 0, ATTACH_MS, "A commit waits until a standby follows the new primary"),
+            FailoverWait(PROXY_STAGE, 0, PGPOOL_MS, "PgPool restarts with each new primary", proxy="PgPool"),
         ]
 
 

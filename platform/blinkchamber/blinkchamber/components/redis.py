@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
-from chaosblink.components.server import Findings
+from chaosblink.components.server import RedundancyFindings
 from chaosblink.instances import Instance, Services
 from chaosblink.products.redis import server
 
@@ -73,7 +73,7 @@ class Redis(server.Redis, Deployed):
         """Reach the master of set 1 through the edge."""
         return super().client(instance) if instance else self.client_at(*self.target.endpoint("redis-master"))
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """Check the replication of each master to its replicas (`led`), and that each replica could be promoted.
 
         Our start script makes a replica refuse a promotion, through an ACL, until it has the writes that it missed.
@@ -82,7 +82,9 @@ class Redis(server.Redis, Deployed):
         if findings.troubles:
             return findings
         behind = [replica.name for replicas in led.values() for replica in replicas if not self.may_lead(replica)]
-        return Findings([f"{name} has yet to catch up and cannot take over" for name in behind], findings.summary)
+        return RedundancyFindings(
+            [f"{name} has yet to catch up and cannot take over" for name in behind], findings.summary
+        )
 
     def may_lead(self, replica: Instance) -> bool:
         """Return whether a replica would accept the Sentinels' promotion."""

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
-from chaosblink.components.entry import CA
-from chaosblink.components.server import PATIENCE_S, Bound, Library
-from chaosblink.components.waits import PROXY, Wait
+from chaosblink.components.entry import CA_CERT_KEY
+from chaosblink.components.server import REPLY_TIMEOUT_S, Bound, Library
+from chaosblink.components.waits import PROXY_STAGE, FailoverWait
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.products.vault import server
 
@@ -45,7 +45,7 @@ class Vault(server.Vault, Deployed):
     certificate = (HOST,)
     rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
     settings: ClassVar = {"host": HOST}
-    secrets: ClassVar = {CA: CA, "role_id": "chaos-role-id", "secret_id": "chaos-secret-id"}
+    secrets: ClassVar = {CA_CERT_KEY: CA_CERT_KEY, "role_id": "chaos-role-id", "secret_id": "chaos-secret-id"}
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
@@ -68,11 +68,13 @@ class Vault(server.Vault, Deployed):
             token="",
             cert=(),
             verify=str(self.target.ca_file),
-            timeout=PATIENCE_S,
+            timeout=REPLY_TIMEOUT_S,
         )
         client.session.trust_env = False
         client.session.headers["Host"] = HOST
-        client.session.mount("https://", https.Named(HOST))  # checks the certificate for HOST, not for the address
+        client.session.mount(
+            "https://", https.FixedHostnameAdapter(HOST)
+        )  # checks the certificate for HOST, not for the address
         return client
 
     def version(self) -> str:
@@ -95,11 +97,11 @@ class Vault(server.Vault, Deployed):
             {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
         ).plus("edge check", edge_ms=edge.ms_until_routed_to(self.target))
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[FailoverWait]:
         """Return the steps of a failover for the report, from the logs: `chaos` may not read the settings."""
         follow_ms = edge.ms_until_routed_to(self.target)
         explanation = f"The new leader loads its data, and the edge takes up to {follow_ms / 1000:g} s to notice it"
-        edge_wait = Wait(PROXY, 0, TAKEOVER_MS + follow_ms, explanation, proxy="the edge")
+        edge_wait = FailoverWait(PROXY_STAGE, 0, TAKEOVER_MS + follow_ms, explanation, proxy="the edge")
         raft_wait = server.raft_wait(_raft_timeout(self.target, "HeartbeatTimeout"))
         edge_has_checks = follow_ms != edge.NEVER_MS
         return [raft_wait, edge_wait] if edge_has_checks else [raft_wait]

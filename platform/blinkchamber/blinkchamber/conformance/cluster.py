@@ -21,7 +21,7 @@ import pexpect
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
-from chaosblink.components.tls import lenient
+from chaosblink.components.tls import without_strict_x509
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
@@ -45,7 +45,7 @@ def api_client(target: Target, token: str = "") -> Iterator[httpx.Client]:
     It never raises for a status: forbidden requests return 403.
     """
     api = as_release(target).api
-    trust = lenient(ssl.create_default_context(cafile=api.configuration.ssl_ca_cert))
+    trust = without_strict_x509(ssl.create_default_context(cafile=api.configuration.ssl_ca_cert))
     if api.configuration.cert_file and not token:  # how users authenticate from outside the cluster
         trust.load_cert_chain(api.configuration.cert_file, api.configuration.key_file)
     with httpx.Client(

@@ -18,7 +18,7 @@ import pytest
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.system.redaction import ways_to_write
+from chaosblink.system.redaction import encoded_forms
 
 COMMAND_TIMEOUT_S = 20.0
 DOES_NOT_APPLY = "does not apply: "
@@ -163,7 +163,7 @@ def _files_beside(one: Path) -> dict[str, bytes]:
 
 
 def _forms_of(files: dict[str, bytes]) -> dict[bytes, str]:
-    return {text: name for name, secret in _secrets(files) for text in ways_to_write(secret)}
+    return {text: name for name, secret in _secrets(files) for text in encoded_forms(secret)}
 
 
 def _secrets(files: dict[str, bytes]) -> Iterable[tuple[str, bytes]]:

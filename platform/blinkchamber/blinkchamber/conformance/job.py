@@ -34,7 +34,7 @@ from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
 from chaosblink.system.locations import IN_CHECKOUT
-from chaosblink.system.terminal import aligned
+from chaosblink.system.terminal import align_columns
 from chaosblink.waiting import until
 
 TURN_WITHIN_S = 180.0
@@ -244,7 +244,7 @@ def _print_verdicts(verdicts: list[Verdict]) -> None:
     for component, members in by_component.items():
         outcomes = Counter(each.verdict for each in members)
         rows.append((component, ", ".join(f"{count} {word}" for word, count in outcomes.most_common())))
-    for line in aligned(rows):
+    for line in align_columns(rows):
         click.echo(line)
     for component, members in by_component.items():
         for each in members:

@@ -21,7 +21,7 @@ import httpx
 from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.local import preflight
 from blinkchamber.locations import CHART
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 
@@ -93,7 +93,7 @@ class ScratchVault:
         """Start the server with these peers and itself, and wait until it answers."""
         known = {**(peers or {}), self.name: self.address}
         variables = {
-            **minimal(HOME="/"),
+            **server_environment(HOME="/"),
             "INSTANCE": self.name,
             "ADDRESS": self.address,
             "PEERS": " ".join(f"{name}={place}" for name, place in known.items()),
@@ -111,7 +111,7 @@ class ScratchVault:
         (self.folder / "server.hcl").write_text(configuration)
         return self._run(
             [str(preflight.openbao_path()), "server", f"-config={self.folder}/server.hcl"],
-            {**minimal(HOME="/"), **variables},
+            {**server_environment(HOME="/"), **variables},
         )
 
     def start_without_tls(self, token: str) -> ScratchVault:
@@ -125,7 +125,9 @@ class ScratchVault:
             f"-dev-listen-address={self.address}:8200",
             "-dev-no-store-token",
         ]
-        return self._run(command, minimal(HOME="/", BAO_DEV_ROOT_TOKEN_ID=token, VAULT_DEV_ROOT_TOKEN_ID=token))
+        return self._run(
+            command, server_environment(HOME="/", BAO_DEV_ROOT_TOKEN_ID=token, VAULT_DEV_ROOT_TOKEN_ID=token)
+        )
 
     def _run(self, command: list[str], variables: dict[str, str]) -> ScratchVault:
         self._process = ScratchProcess(command, self.folder / "log", variables)

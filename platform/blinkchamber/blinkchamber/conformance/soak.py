@@ -158,7 +158,7 @@ def kill_in_turn(
 def _wait_until_redundant(target: Target, *names: str) -> float:
     """Return the seconds until these components are redundant; Timeout after 90 s."""
     began = time.monotonic()
-    awaited = [components.of(target, name) for name in dict.fromkeys(names)]
+    awaited = [components.for_target(target, name) for name in dict.fromkeys(names)]
     what = f"{' and '.join(each.name for each in awaited)} redundant"
     until(lambda: all(each.redundant().ok for each in awaited), REDUNDANT_WITHIN_S, what, every=0.3)
     return time.monotonic() - began

@@ -19,9 +19,9 @@ from blinkchamber.clients.videoapp import CHUNKS_PER_FILM
 from blinkchamber.conformance.soak import kill_in_turn
 from chaosblink import components
 from chaosblink.clients import workload
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.workload import LOGIN_DEADLINE
+from chaosblink.clients.workload import LOGIN_DEADLINE_MS
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
@@ -47,12 +47,12 @@ class SoakLoad:
 
 LOAD_BY_SUBJECT = {
     "mails": SoakLoad(
-        PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE),
+        PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE_MS),
         operations=1,
         kills=("postfix/any", "dovecot/any", "mailfront/any", "webmail/any", *LEADERS),
     ),
     "films": SoakLoad(
-        PathSpec("videoapp/upload", 50, LOGIN_DEADLINE),
+        PathSpec("videoapp/upload", 50, LOGIN_DEADLINE_MS),
         operations=CHUNKS_PER_FILM,
         kills=("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),
     ),
@@ -74,11 +74,11 @@ def soak_clients(
     chosen = LOAD_BY_SUBJECT[kind]
     path = chosen.path.path
     served = store_of(path)  # the component that stores the mails or films
-    if not components.of(target, served).instances():
+    if not components.for_target(target, served).instances():
         raise PlatformError(f"{served} is not deployed, so no {kind} can be sent")
     kills = list(chosen.kills)
     random.Random(seed).shuffle(kills)
-    spec = workload.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
+    spec = workload.client_spec(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / WORKLOAD))]
     with target.hold(), ChildProcess("clients", command, folder / "clients.log") as clients:
 
@@ -93,5 +93,5 @@ def soak_clients(
             rollback(target)
         clients.stop()
         progress("reading all of them back")
-        reads = read_all(replace(spec, final_read_deadline_s=ARRIVED_WITHIN_S))
+        reads = read_all_stores(replace(spec, final_read_deadline_s=ARRIVED_WITHIN_S))
     return ClientSoakResult(read_operations(folder / HISTORY), reads)

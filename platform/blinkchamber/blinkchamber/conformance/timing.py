@@ -31,7 +31,7 @@ def watched_machine() -> Iterator[Slowness]:
 
     def watch() -> None:
         while not ended.wait(SAMPLE_EVERY_S):
-            for event in (machine.sample(), *(stolen_time.sample() if in_pod() else ())):
+            for event in (machine.run_benchmark(), *(stolen_time.sample() if in_pod() else ())):
                 slowness.add(event)
 
     thread = threading.Thread(target=watch, daemon=True)

@@ -65,7 +65,9 @@ class ClockJump:
             until(partial(self._restore_all, instance), WITHIN_S, f"{instance.name} has the right time", every=0.01)
             # Without a proof, `inject` has not finished, and may have left a process stopped.
             if not effect.proof:
-                processes.send_to(processes.living(self._target.processes(instance)), signal.SIGCONT)
+                processes.signal_living(
+                    processes.start_ticks_of_living(self._target.processes(instance)), signal.SIGCONT
+                )
 
     def residue(self, victims: list[Victim]) -> list[str]:
         shifted = {instance.name: self._shifted_pids(instance) for instance in instances_of(self._target, victims)}
@@ -73,7 +75,7 @@ class ClockJump:
 
     def _seen_jump_s(self, instance: Instance) -> float | None:
         """Return how far the server's clock is ahead, if that is the jump."""
-        client = components.of(self._target, instance.component).client(instance)
+        client = components.for_target(self._target, instance.component).client(instance)
         ahead = CLOCKS[instance.component](client) - time.time()
         return round(ahead, 1) if abs(ahead - self._seconds) <= TOLERANCE_S else None
 
@@ -96,15 +98,15 @@ def _patch(pid: int, change: Callable[[int], None]) -> None:
             if vdso.is_patchable(pid):
                 change(pid)
                 return True
-        return processes.started(pid) is None  # it has ended
+        return processes.start_tick(pid) is None  # it has ended
 
     def attempt() -> bool:
         """Stop the process and try for 0.3 s. If a thread is at an unsafe place, it runs on before the next attempt."""
-        with processes.held(processes.living([pid])) as handles:
+        with processes.open_pidfds(processes.start_ticks_of_living([pid])) as handles:
             try:
-                processes.send(handles, signal.SIGSTOP)
+                processes.signal_pidfds(handles, signal.SIGSTOP)
                 return until(changed, 0.3, f"process {pid} stops", every=0.002)
             finally:
-                processes.send(handles, signal.SIGCONT)
+                processes.signal_pidfds(handles, signal.SIGCONT)
 
     until(attempt, WITHIN_S, f"the clock of process {pid} is set", every=0.01)

@@ -16,7 +16,7 @@ from typing import Any
 
 from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink.components.server import Http
-from chaosblink.components.tls import trust
+from chaosblink.components.tls import context_trusting
 from chaosblink.faults.effect import Effect, Fault, Victim
 from chaosblink.faults.switchover import Switchover
 from chaosblink.injection.injection import victims_of
@@ -93,7 +93,7 @@ def presents_trusted_certificate(target: Target, instance: Instance, host: str) 
     try:
         with (
             socket.create_connection((instance.address, instance.port), ANSWERS_S) as raw,
-            trust(target.ca_file).wrap_socket(raw, server_hostname=host),
+            context_trusting(target.ca_file).wrap_socket(raw, server_hostname=host),
         ):
             return True
     except OSError:  # includes ssl's errors

@@ -55,7 +55,7 @@ class FailoverLogs:
         self._target = target
         self._old = old
         names = {"old": re.escape(old.name), "set": old.ordinal + 1}  # the placeholders in the patterns
-        patterns = components.classes(target)[old.component].stages
+        patterns = components.server_classes_of(target)[old.component].stages
         self._patterns = {
             stage: [re.compile(pattern.format(**names)) for pattern in lines] for stage, lines in patterns.items()
         }

@@ -18,9 +18,9 @@ def leader_of(component: str) -> str:
     Redis has several sets, each a master with its replicas. PlatformError for a component without a leader.
     """
     name, _, number = component.partition("@")
-    server_class = components.KNOWN.get(name)
+    server_class = components.SERVER_CLASSES.get(name)
     if server_class is None or not server_class.leading:
-        leading = ", ".join(name for name, each in components.KNOWN.items() if each.leading)
+        leading = ", ".join(name for name, each in components.SERVER_CLASSES.items() if each.leading)
         raise PlatformError(f"{component!r} has no leader that could hand over; those that have one: {leading}")
     if server_class.has_sets and not number:
         raise PlatformError(f"{name} has a leader in each set: say which set hands over, as in {name}@1")

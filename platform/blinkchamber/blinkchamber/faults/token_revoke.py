@@ -131,7 +131,7 @@ class TokenRevoke(scale.RescalingFault):
 
 def vault_accepts(target: ReleaseTarget, token: str) -> bool:
     """Return whether Vault accepts a token of identity's account; PlatformError if there is no clear answer."""
-    client = components.of(target, "vault").client()
+    client = components.for_target(target, "vault").client()
     try:
         client.auth.kubernetes.login(chart_names.APP_ROLE, token, use_token=False)
     except hvac.exceptions.Forbidden:

@@ -35,7 +35,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, RetryLater, connect, selected_context
 from chaosblink.runs import run_folder
 from chaosblink.runs.jobs import follow
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.state import state_root
 
 Progress = Callable[[str], None]
@@ -162,7 +162,7 @@ class Cluster:
                 return self._run(api, command, progress, host)
         finally:
             if is_new and not keep:
-                with undisturbed():
+                with interrupts_ignored():
                     self.down()
                 progress(f"cluster kind-{self.name} removed")
 

@@ -23,7 +23,7 @@ from chaosblink import components
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import run_folder
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.terminal import is_verbose
 from chaosblink.waiting import Timeout, until
 
@@ -48,7 +48,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
         for component in COMPONENT_CLASSES:
             _until_redundant(target, component)
     except BaseException as error:
-        with undisturbed():
+        with interrupts_ignored():
             local.keep_logs(target.state, error, progress)
             local.down(name)
         raise
@@ -102,14 +102,14 @@ def _remove(name: str, progress: Callable[[str], None]) -> None:
     except PlatformError as error:
         progress(f"platform {name} stays up: {error}")
         return
-    with undisturbed():
+    with interrupts_ignored():
         local.down(name)
     progress(f"platform {name} removed")
 
 
 def _until_redundant(target: Target, component: str) -> None:
     """Wait until a component is redundant; StartFailed with the end of its last instance's log if it is not."""
-    servers = components.of(target, component)
+    servers = components.for_target(target, component)
     try:
         until(lambda: servers.whole().ok, REDUNDANT_WITHIN_S, f"{component} is redundant", every=0.3)
     except Timeout:

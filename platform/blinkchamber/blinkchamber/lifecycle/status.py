@@ -35,7 +35,7 @@ def survey(
     while gaps and (remaining_s := deadline - time.monotonic()) > 0:
         for component in gaps:
             with contextlib.suppress(Timeout):  # the survey says what is missing
-                _wait_for_redundancy(components.of(target, component), remaining_s, progress)
+                _wait_for_redundancy(components.for_target(target, component), remaining_s, progress)
         # Another component may have lost something during the wait.
         rows, gaps = _survey_once(target)
     return rows, gaps
@@ -45,7 +45,7 @@ def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
     instances = target.instances()
     with ThreadPoolExecutor(len(instances)) as pool:
         rows = list(pool.map(lambda instance: _row(target, instance), instances))
-        answers = list(pool.map(lambda component: components.of(target, component).whole(), COMPONENT_CLASSES))
+        answers = list(pool.map(lambda component: components.for_target(target, component).whole(), COMPONENT_CLASSES))
     gaps = {name: answer.why for name, answer in zip(COMPONENT_CLASSES, answers, strict=True) if not answer.ok}
     return rows, gaps
 
@@ -65,7 +65,7 @@ def _wait_for_redundancy(component: components.Server, within: float, progress: 
 
 
 def _row(target: Target, instance: Instance) -> dict[str, Any]:
-    component = components.of(target, instance.component)
+    component = components.for_target(target, instance.component)
     process = target.lifetime(instance)
     return {
         "name": instance.name,

@@ -24,7 +24,7 @@ import psutil
 
 from blinkchamber.load.steps import KNEE_FILE, Knee, Step, knee_of, summarise_step, users_of_steps
 from chaosblink import components
-from chaosblink.clients.locust import SCRIPT, against, headless
+from chaosblink.clients.locust import LOCUSTFILE, closed_loop_command, target_options
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.runs import load_step
@@ -34,13 +34,13 @@ from chaosblink.system.child_process import ChildProcess
 
 def mixes() -> dict[str, Any]:
     """Return the mixes of loadtests/mix.py by name; that folder is for Locust and not a package."""
-    found: dict[str, Any] = runpy.run_path(str(SCRIPT.with_name("mix.py")))["MIXES"]
+    found: dict[str, Any] = runpy.run_path(str(LOCUSTFILE.with_name("mix.py")))["MIXES"]
     return found
 
 
 def locust_command(target: Target, *options: str) -> list[str]:
     """Return the command line for the user's own Locust against the platform's edge, with these options."""
-    return [str(Path(sys.executable).parent / "locust"), *against(target), *options]
+    return [str(Path(sys.executable).parent / "locust"), *target_options(target), *options]
 
 
 def check_ports(options: Sequence[str]) -> None:
@@ -134,7 +134,7 @@ def _run_step(target: Target, folder: Path, plan: KneeSearch, users: int) -> Ste
     log = folder / f"users-{users:03d}.log"
     for earlier in (request_log, log):
         earlier.unlink(missing_ok=True)
-    arguments, variables = headless(target, request_log, users, think_s=0)
+    arguments, variables = closed_loop_command(target, request_log, users, think_s=0)
     with ChildProcess("locust", [*arguments, "--mix", plan.mix], log, variables) as locust:
         load_step.wait_for_first_request(
             locust, request_log, START_WITHIN_S, f"Locust's first request with {users} users"
@@ -154,9 +154,9 @@ def _knee_file_content(target: Target, plan: KneeSearch, steps: list[Step], reac
     at_knee = next((step for step in steps if reached and step.users == reached.users), steps[-1])  # else the last
     version = "unknown"
     with contextlib.suppress(Exception):  # the measurement is worth storing without the version
-        version = components.of(target, "identity").version()
+        version = components.for_target(target, "identity").version()
     return {
-        "format": text_files.FORMAT,
+        "format": text_files.FORMAT_VERSION,
         "wall": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
         "target": target.kind,
         "cores": psutil.cpu_count(),

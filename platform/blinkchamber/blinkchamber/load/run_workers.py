@@ -23,7 +23,7 @@ from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import rates
 from chaosblink.system.child_process import ChildProcess
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.waiting import until
 
 POLL_EVERY_S = 0.25
@@ -40,7 +40,7 @@ def worker_count(command: list[str], values: Mapping[str, Any]) -> int:
     if "--load" in command:
         load, is_percentage = rates.parse_load_option(command[command.index("--load") + 1])
         if not count and not is_percentage:
-            count = math.ceil(load / locust.WORKER_RATE)
+            count = math.ceil(load / locust.MAX_RATE_PER_WORKER)
     elif "--find-load" not in command:
         return 0
     return count if count > 1 else 0  # the run's own pod can do the work of one
@@ -60,14 +60,14 @@ def worker_pods_beside(api: Api, run: Job, count: int, options: str) -> Iterator
             on_error.pop_all()
         yield
     finally:
-        with undisturbed():  # ignores a second Ctrl-C
+        with interrupts_ignored():  # ignores a second Ctrl-C
             pods.close()
 
 
 def serve_as_worker(api: Api, target: Target, run: str) -> None:
     """Be a Locust worker for each master that the Job `run` starts, one per experiment, until the Job ends."""
     while address := _next_master(api, run):
-        command = locust.alone(target, "--worker", "--master-host", address, "--loglevel", "WARNING")
+        command = locust.base_command(target, "--worker", "--master-host", address, "--loglevel", "WARNING")
         with ChildProcess("locust", command, Path(tempfile.gettempdir(), "locust.log"), locust.environment(target)):
             until(lambda: not _listens(address), math.inf, "the master has ended", every=POLL_EVERY_S)
 

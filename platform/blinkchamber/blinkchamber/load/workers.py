@@ -19,7 +19,7 @@ from blinkchamber.load.steps import LAST_LOGIN_REQUEST, SETUP_REQUEST
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 
 Progress = Callable[[str], None]
 CONNECT_WITHIN_S = 120
@@ -105,7 +105,7 @@ def _load_job(api: Api, command_options: str, options: list[str]) -> Iterator[Jo
     try:
         yield job
     finally:
-        with undisturbed():
+        with interrupts_ignored():
             job.remove()
 
 

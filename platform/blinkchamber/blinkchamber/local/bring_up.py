@@ -46,7 +46,7 @@ from blinkchamber.local.target import (
 )
 from blinkchamber.locations import CHART
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.ownership import usual_umask
 from chaosblink.system.state import state_root, write_private
 from chaosblink.waiting import Timeout, until, wait_or_fail
@@ -93,7 +93,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
             if start:
                 _start_servers(LocalTarget(name), progress)
         except BaseException as error:
-            with undisturbed():  # ignores a second Ctrl-C
+            with interrupts_ignored():  # ignores a second Ctrl-C
                 keep_logs(state, error, progress)
                 _remove(layout, state)
             raise
@@ -141,7 +141,7 @@ def _claim_name_and_addresses(
             creator.record(state)
             write_record(state, layout, "coming up")
         except BaseException:  # without a record, `down` would not find it and `up` would refuse its name
-            with undisturbed():
+            with interrupts_ignored():
                 _remove(layout, state)
             raise
     return layout, state

@@ -16,13 +16,13 @@ from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.local import network, unpacked
 from blinkchamber.local.layout import Layout, group_of
 from chaosblink.instances import Instance
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 
 
 def start_script_variables(layout: Layout, state: Path, instance: Instance) -> dict[str, str]:
     """Return the variables of one instance; see docs/reference/configuration.md for what each means."""
     home = state / "instances" / instance.name
-    system = minimal()
+    system = server_environment()
     files = str(state / "files" / instance.component)
     wrappers = (files,) if layout.speaks_tls_everywhere else ()  # the `redis-cli` there adds the options for TLS
     variables = {

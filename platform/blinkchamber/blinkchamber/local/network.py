@@ -27,7 +27,7 @@ import psutil
 from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.system.state import state_root
 
 TABLE = "bridge chaosblink"
@@ -74,7 +74,7 @@ def why_no_namespaces() -> str:
 def error_in_scratch_namespace(script: str) -> str:
     """Return the first error of a script in namespaces of its own; empty when it succeeds."""
     command = ["unshare", "--net", "--mount", "--ipc", "sh", "-ec", script]
-    done = subprocess.run(command, env=minimal(), capture_output=True, text=True, check=False)
+    done = subprocess.run(command, env=server_environment(), capture_output=True, text=True, check=False)
     if done.returncode == 0:
         return ""
     return next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
@@ -302,7 +302,7 @@ def _ip(*arguments: str) -> str:
 
 def _run(command: list[str], stdin: str = "") -> str:
     """Return what a command printed; PlatformError when it fails."""
-    done = subprocess.run(command, env=minimal(), input=stdin, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, env=server_environment(), input=stdin, capture_output=True, text=True, check=False)
     if done.returncode:
         raise PlatformError(f"{' '.join(command[:4])} failed: {' '.join(done.stderr.split())}")
     return done.stdout

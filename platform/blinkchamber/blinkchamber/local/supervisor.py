@@ -20,9 +20,9 @@ from supervisor.xmlrpc import Faults, SupervisorTransport
 from blinkchamber.local.environment import enter_instance_prefix, start_script_variables, switch_user_prefix
 from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.system.environment import minimal
-from chaosblink.system.locations import PLATFORM
-from chaosblink.system.processes import started
+from chaosblink.system.environment import server_environment
+from chaosblink.system.locations import PLATFORM_FOLDER
+from chaosblink.system.processes import start_tick
 from chaosblink.waiting import until, wait_or_fail
 
 
@@ -43,7 +43,7 @@ def write_supervisor_configuration(layout: Layout, state: Path) -> None:
         program.write_text(f'#!/bin/sh\necho $$ >"$0.pid"\nexec env -i {shlex.join(words)}\n')
         program.chmod(0o700)
     template = jinja2.Template(
-        (PLATFORM / "local" / "supervisord.conf.j2").read_text(), undefined=jinja2.StrictUndefined
+        (PLATFORM_FOLDER / "local" / "supervisord.conf.j2").read_text(), undefined=jinja2.StrictUndefined
     )
     text = template.render(state=state, instances=layout.instances(), root=os.geteuid() == 0)
     (state / "supervisord.conf").write_text(text)
@@ -88,7 +88,7 @@ class Supervisor:
         """Start supervisord in the background and wait until it answers."""
         command = [str(Path(sys.executable).with_name("supervisord")), "-c", f"{self._state}/supervisord.conf"]
         done = subprocess.run(
-            command, env=minimal(), capture_output=True, text=True, check=False, start_new_session=True
+            command, env=server_environment(), capture_output=True, text=True, check=False, start_new_session=True
         )
         if done.returncode:
             raise PlatformError(f"supervisord did not start: {' '.join((done.stderr or done.stdout).split())}")
@@ -150,7 +150,7 @@ class Supervisor:
             if str(self._state) in " ".join(daemon.cmdline()):  # else another program has got that pid since
                 daemon.kill()
                 # a container's init often does not reap: a zombie counts as gone
-                until(lambda: started(daemon.pid) is None, within=5, what="supervisord is gone", every=0.05)
+                until(lambda: start_tick(daemon.pid) is None, within=5, what="supervisord is gone", every=0.05)
 
     def _call(self, method: str, *arguments: Any, tolerate: int | None = None) -> Any:
         """Call a method of supervisord's API; return None if it fails with the fault code `tolerate`."""

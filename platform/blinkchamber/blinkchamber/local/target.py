@@ -28,11 +28,11 @@ from blinkchamber.local import network, reachability
 from blinkchamber.local.environment import enter_instance_prefix, start_script_variables
 from blinkchamber.local.layout import Layout
 from blinkchamber.local.supervisor import Supervisor
-from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
 from chaosblink.system import text_files
-from chaosblink.system.environment import forget_network
+from chaosblink.system.environment import drop_network_variables
 from chaosblink.system.holder import holder_of
 from chaosblink.system.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
@@ -56,7 +56,7 @@ def local_platform_names() -> list[str]:
 
 def write_record(state: Path, layout: Layout, phase: str) -> None:
     """Store the platform's description for later commands; `phase` is `coming up` or `up`."""
-    record = {"format": text_files.FORMAT, **asdict(layout), "phase": phase}
+    record = {"format": text_files.FORMAT_VERSION, **asdict(layout), "phase": phase}
     part = state / "platform.json.part"
     part.write_text(json.dumps(record, indent=1))
     part.replace(state / "platform.json")
@@ -136,14 +136,14 @@ class LocalTarget(ChartTarget):
     kind = "local"
 
     def __init__(self, name: str) -> None:
-        forget_network()  # removes the user's proxy settings, and the like, from the environment
+        drop_network_variables()  # removes the user's proxy settings, and the like, from the environment
         self.layout, self.phase = read_record(name)
         self.name = name
         self.options = "" if name == DEFAULT_NAME else f"--name {name}"  # what selects it on a command line
         self.settings: dict[str, Any] = self.layout.values
         self.state = changeable_state_folder(name)
         self.supervisor = Supervisor(self.state)
-        os.environ[TRUSTED_CA] = str(self.ca_file) if self.layout.speaks_tls_everywhere else ""
+        os.environ[TRUSTED_CA_VARIABLE] = str(self.ca_file) if self.layout.speaks_tls_everywhere else ""
 
     @property
     def ca_file(self) -> Path:
@@ -165,7 +165,7 @@ class LocalTarget(ChartTarget):
         main = self.supervisor.pid(instance.name)
         return sorted(processes_of(self.layout, self.state, [instance]), key=lambda pid: (pid != main, pid))
 
-    def whereabouts(self, instance: Instance) -> dict[str, str]:
+    def local_process_location(self, instance: Instance) -> dict[str, str]:
         """Return how the observer recognises an instance's processes: by network namespace or working directory."""
         if self.layout.namespaces:
             return {"netns": f"/run/netns/{instance.node}"}
@@ -264,12 +264,12 @@ class LocalTarget(ChartTarget):
         """Return how many packets `isolate` has dropped; None if the instance is not isolated."""
         return network.dropped_packets(self.layout, instance) if self.layout.namespaces else None
 
-    def reached_by(self, instance: Instance) -> list[str]:
+    def answering_peers(self, instance: Instance) -> list[str]:
         """Return the other instances that answer this one."""
         others = [each for each in self.instances() if each.node != instance.node]
         return reachability.names_of_answering(others, source=instance) if self.layout.namespaces else []
 
-    def hears_clients(self, instance: Instance, within: float) -> bool:
+    def answers_clients(self, instance: Instance, within: float) -> bool:
         """Return whether it answers the host. No forwarder is between them, so the answer is its own."""
         return bool(reachability.names_of_answering([instance], within))
 

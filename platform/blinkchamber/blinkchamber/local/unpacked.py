@@ -18,7 +18,7 @@ from pathlib import Path
 
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import for_tools
+from chaosblink.system.environment import tool_environment
 
 FIRST_RESERVED_UID = 65000
 """Debian's policy (9.2.2) reserves the ids from here on, so that no package and no user has them."""
@@ -122,7 +122,7 @@ def _run(*command: str, cwd: Path | None = None) -> str:
     """Return what a command printed; PlatformError with its last line when it fails."""
     try:
         done = subprocess.run(
-            command, cwd=cwd, env=for_tools(), capture_output=True, text=True, check=False, timeout=APT_TIMEOUT_S
+            command, cwd=cwd, env=tool_environment(), capture_output=True, text=True, check=False, timeout=APT_TIMEOUT_S
         )
     except subprocess.TimeoutExpired:
         raise PlatformError(f"{command[0]} did not end within {APT_TIMEOUT_S:g} s") from None

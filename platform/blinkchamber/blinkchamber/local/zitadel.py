@@ -18,7 +18,7 @@ from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.local.environment import system_user_of
 from blinkchamber.local.target import LocalTarget
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import minimal
+from chaosblink.system.environment import server_environment
 from chaosblink.system.state import write_private
 
 
@@ -46,7 +46,7 @@ def set_up(target: LocalTarget) -> None:
     request |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
     command = [sys.executable, "-m", zitadel_clients.SET_UP_MODULE]
     done = subprocess.run(
-        command, input=json.dumps(request), env=minimal(), capture_output=True, text=True, check=False
+        command, input=json.dumps(request), env=server_environment(), capture_output=True, text=True, check=False
     )
     if done.returncode:
         last_line = done.stderr.strip().rpartition("\n")[2]

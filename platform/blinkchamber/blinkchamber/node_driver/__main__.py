@@ -66,7 +66,7 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
     is_authorised = RunsToken(api).holds
     app = application(HostVerbs(nodes, admit, arm), guardian, is_authorised)
     stop = asyncio.Event()
-    parent_watch = asyncio.create_task(child_process.watch(stop))
+    parent_watch = asyncio.create_task(child_process.watch_for_stop(stop))
     try:
         await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)
     finally:

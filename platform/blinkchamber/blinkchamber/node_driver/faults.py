@@ -94,10 +94,10 @@ class KillNode:
         lasting = {
             pid: started for pid, started in victim.processes.items() if pid == victim.pid or _is_long_lived(pid)
         }
-        with processes.held(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
+        with processes.open_pidfds(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if victim.pid not in handles:
                 raise FaultError(f"kill: {victim.instance} ended before it was killed")
-            watching = watcher.submit(processes.ends, handles, DEATH_WITHIN_S)
+            watching = watcher.submit(processes.wait_for_ends, handles, DEATH_WITHIN_S)
             self._target.engine.kill(victim.instance)
             ended_at = watching.result()
         if victim.pid not in ended_at:

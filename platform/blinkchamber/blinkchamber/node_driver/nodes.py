@@ -235,7 +235,7 @@ class Nodes(Subjects[NodeRecord]):
         node = self.container(instance)
         return self._uplink.dropped(node.pid) if node.runs else None
 
-    def reached_by(self, instance: Instance) -> list[str]:
+    def answering_peers(self, instance: Instance) -> list[str]:
         """Return the other nodes that answer this one."""
         name = self.subject(instance).name
         others = [each for each in self.engine.nodes() if each.address and each.name != name]

@@ -33,8 +33,8 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, api_for_context
 from chaosblink.platforms.kubernetes.changes import is_reserved_for_suite
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report.wording import counted
-from chaosblink.system.environment import for_tools
-from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.environment import tool_environment
+from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.state import write_private
 
 Progress = Callable[[str], None]
@@ -68,7 +68,9 @@ class KindCluster:
         if not (program := shutil.which("kubectl", path=path_with_tools(os.environ.get("PATH", "")))):
             raise PlatformError("kubectl is missing: put it on PATH (kubernetes.io/docs/tasks/tools)")
         command = [program, f"--context={self.context}", *words]
-        done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, errors="replace", check=False)
+        done = subprocess.run(
+            command, env=tool_environment(), capture_output=True, text=True, errors="replace", check=False
+        )
         if done.returncode:
             raise PlatformError(f"kubectl {words[0]} failed: {' '.join(without_secrets(done.stderr).split())[:1000]}")
         return done.stdout
@@ -105,7 +107,7 @@ def new_cluster(prefix: str, nodes: int, images: Images, keep: bool, progress: P
             _add_suite(cluster, images)
             yield cluster
         finally:
-            with undisturbed():  # ignores a second Ctrl-C
+            with interrupts_ignored():  # ignores a second Ctrl-C
                 _remove_or_keep(cluster, keep, progress)
 
 

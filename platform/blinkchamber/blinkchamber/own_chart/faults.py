@@ -16,7 +16,7 @@ from pathlib import Path
 from blinkchamber.own_chart.cluster import KindCluster
 from blinkchamber.own_chart.planning import InstallPlan, Progress
 from chaosblink.cli.options import EXIT_BAD_INPUT
-from chaosblink.components.other_servers import SERVERS
+from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.experiments import experiment, file_choice, resolver, single_points
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -47,7 +47,7 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
     for name in options.experiments:
         if name in catalogue:
             product = catalogue[name].component
-            is_in_chart = product in products or product == SERVERS  # SERVERS: it applies to any server
+            is_in_chart = product in products or product == SERVERS_KEY  # SERVERS: it applies to any server
             if not is_in_chart and not plan.may_have_more:
                 raise PlatformError(f"{name} cannot be run, because the chart has no {product}")
         elif Path(name).is_file():

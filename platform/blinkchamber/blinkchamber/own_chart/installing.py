@@ -31,9 +31,9 @@ from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, Json, NotFound
 from chaosblink.platforms.kubernetes.listing import is_pod_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.system.environment import of_caller
-from chaosblink.system.interrupts import undisturbed
-from chaosblink.system.locations import RUNS
+from chaosblink.system.environment import user_command_environment
+from chaosblink.system.interrupts import interrupts_ignored
+from chaosblink.system.locations import RUNS_FOLDER
 from chaosblink.system.state import write_private
 from chaosblink.waiting import wait_or_fail
 
@@ -118,7 +118,7 @@ class Installation:
 
     def save_logs(self) -> None:
         """Save the pods' logs and the events, unless the cluster does not answer."""
-        folder = RUNS.with_name("chart-logs") / f"{time.strftime('%Y%m%d-%H%M%S')}-{self.kind.name}"
+        folder = RUNS_FOLDER.with_name("chart-logs") / f"{time.strftime('%Y%m%d-%H%M%S')}-{self.kind.name}"
         try:
             self.watch.save(folder)
             if self.platform_file:
@@ -182,7 +182,9 @@ class Installation:
         dropped_prefixes: tuple[str, ...] = (*helm.REDIRECTING_VARIABLE_PREFIXES, "KUBERNETES_MASTER")
         if variables:
             dropped_prefixes += ("VAULT_", "BAO_")
-        environment = {name: value for name, value in of_caller().items() if not name.startswith(dropped_prefixes)}
+        environment = {
+            name: value for name, value in user_command_environment().items() if not name.startswith(dropped_prefixes)
+        }
         environment |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
         path = path_with_tools(environment.get("PATH", ""))
         self._progress(f"running the command of {option}")
@@ -259,7 +261,7 @@ def installation(
         raise
     finally:
         if not keep:
-            with undisturbed():
+            with interrupts_ignored():
                 chart.remove()
 
 

@@ -30,7 +30,7 @@ from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.report.chart_reading import ChartReading
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 
 Progress = Callable[[str], None]
 CRD_KIND = "CustomResourceDefinition"
@@ -134,7 +134,7 @@ def _check_namespace_and_folder(chart: Chart) -> None:
         raise PlatformError(f"the namespace {chart.namespace} is taken: name another with --namespace")
     folder = Path(chart.source)
     ignored = folder / ".helmignore"
-    reports_are_in_chart = folder.is_dir() and RUNS.resolve().is_relative_to(folder.resolve())
+    reports_are_in_chart = folder.is_dir() and RUNS_FOLDER.resolve().is_relative_to(folder.resolve())
     if reports_are_in_chart and not (ignored.is_file() and b"reports" in ignored.read_bytes()):
         raise PlatformError(f"Helm would install the reports as part of the chart: add the line reports/ to {ignored}")
 

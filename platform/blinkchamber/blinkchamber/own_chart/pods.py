@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 import httpx
 from cryptography import x509
 
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes.api import Api, NotFound
@@ -103,8 +103,8 @@ def _find_ca(api: Api, part: Part, server: Member, port: int, host: str) -> tupl
     The only candidate is the CA that the entry names. If it names none, everything that the pod mounts is tried.
     """
     candidates: Iterable[str]
-    if CA in part.sources:
-        secret, key = part.sources[CA]
+    if CA_CERT_KEY in part.sources:
+        secret, key = part.sources[CA_CERT_KEY]
         candidates = [api.secret(part.namespace, secret).get(key, b"").decode(errors="replace")]
     else:
         candidates = mounted_texts(api, server)
@@ -121,7 +121,7 @@ def _find_ca(api: Api, part: Part, server: Member, port: int, host: str) -> tupl
             return text, context
     raise PlatformError(
         f"{server.instance.name} speaks TLS, but no known CA fits ({why}); "
-        f"name one in the file for --platform, as in `{part.component}: {{keys: {{{CA}: SECRET/KEY}}}}`"
+        f"name one in the file for --platform, as in `{part.component}: {{keys: {{{CA_CERT_KEY}: SECRET/KEY}}}}`"
     )
 
 

@@ -37,7 +37,7 @@ from chaosblink.recording.rule_results import OFF
 from chaosblink.runs import locustfiles, run_folder
 from chaosblink.runs.run import check_options
 from chaosblink.system import subject
-from chaosblink.system.environment import SUMMARY_FOLLOWS
+from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.state import write_private
 
 
@@ -62,7 +62,10 @@ def install_and_test(
         node_count = nodes.count_needed(plan.release, nodes.machine_resources()) + 1  # one more for BlinkChaos itself
         chart = identity.identify(plan.renderer.pinned())
         # For the run in the cluster: the version under test, and that we print the summary ourselves.
-        variables = {subject.VARIABLE: subject.current(Path(request.chart.source, "Chart.yaml")), SUMMARY_FOLLOWS: "1"}
+        variables = {
+            subject.SUBJECT_VARIABLE: subject.current_subject(Path(request.chart.source, "Chart.yaml")),
+            SUMMARY_FOLLOWS_VARIABLE: "1",
+        }
         if existing:
             cluster_context = cluster.borrowed_cluster(existing, images)
         else:

@@ -22,7 +22,7 @@ from blinkchamber.own_chart import pods, stored_secrets, zitadel
 from blinkchamber.own_chart import vault as vault_set_up
 from chaosblink import components
 from chaosblink.discovery import pods as inventory
-from chaosblink.discovery.labels import labels
+from chaosblink.discovery.labels import labels_of
 from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import path_keys, platform_file
@@ -47,8 +47,8 @@ def read_corrections(file: Path | None) -> Json:
     """Return the keys of a file that corrects the guesses. Its entries may be incomplete, and `null` removes one."""
     content: object = {}
     if file:
-        content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True)))
-    known = [*components.describable(), *NON_SERVER_KEYS]
+        content = scalars.with_written_text(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True)))
+    known = [*components.platform_file_kinds(), *NON_SERVER_KEYS]
     if not isinstance(content, dict):
         raise FileError(f"{file}: it takes entries of a platform file, as in `redis: {{back_within: 15s}}`")
     for name, entry in content.items():
@@ -246,7 +246,7 @@ class ServerSetUp:
         groups = [
             group
             for namespace in sorted(namespaces)
-            for group in inventory.servers_below(self._api, f"{CORE}/namespaces/{namespace}")
+            for group in inventory.server_groups_below(self._api, f"{CORE}/namespaces/{namespace}")
         ]
         return [group for group in groups if self._fits(group, corrected.get(group.kind, {}))]
 
@@ -254,14 +254,14 @@ class ServerSetUp:
         """Return whether these servers may be the ones that a correction means."""
         in_namespace = group.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
-        return in_namespace and (not selector or selects(selector, labels(group.pods[0])))
+        return in_namespace and (not selector or selects(selector, labels_of(group.pods[0])))
 
 
 def _proposed_entry(group: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
     entry = inventory.proposed_entry(group)
     secret = f"chaosblink-{group.kind}"
-    is_needless = not components.entry_of(group.kind).needs_account and secret not in (group.around.secrets or ())
+    is_needless = not components.entry_class(group.kind).needs_account and secret not in (group.around.secrets or ())
     return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
 
 

@@ -22,7 +22,7 @@ import tenacity
 
 from blinkchamber.own_chart import pods, stored_secrets
 from blinkchamber.own_chart.pods import PodClient
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import PlatformError, authority
 from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
 from chaosblink.platforms.file.platform_file import Part
@@ -200,8 +200,8 @@ class VaultSetUp:
         with self._at_leader() as client, tempfile.TemporaryDirectory() as folder:
             variables = {"ADDR": str(client.http.base_url).rstrip("/"), "TOKEN": self.administrator()}
             if client.ca:
-                Path(folder, CA).write_text(client.ca, encoding="ascii")
-                variables |= {"CACERT": str(Path(folder, CA)), "TLS_SERVER_NAME": client.host}
+                Path(folder, CA_CERT_KEY).write_text(client.ca, encoding="ascii")
+                variables |= {"CACERT": str(Path(folder, CA_CERT_KEY)), "TLS_SERVER_NAME": client.host}
             yield {f"{product}_{name}": value for product in ("VAULT", "BAO") for name, value in variables.items()}
 
     @tenacity.retry(
@@ -232,7 +232,7 @@ class VaultSetUp:
             ]
             values = {
                 "token": client_token,
-                **({CA: client.ca} if client.ca else {}),
+                **({CA_CERT_KEY: client.ca} if client.ca else {}),
                 **stored_secrets.issuer_record(self.part),
             }
             if _call_vault(client, "GET", "sys/seal-status").get("storage_type") == "raft":

@@ -22,7 +22,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.redaction import SHORTEST
+from chaosblink.system.redaction import MIN_SECRET_LENGTH
 from chaosblink.system.state import write_private
 
 Progress = Callable[[str], None]
@@ -172,7 +172,7 @@ class InstallationWatch:
                     for key, value in data.items()
                     if not _KEYS_OF_NAMES.search(key)
                 }
-        return {value for value in values if len(value) >= SHORTEST}
+        return {value for value in values if len(value) >= MIN_SECRET_LENGTH}
 
     def save(self, folder: Path) -> None:
         """Write the pods' states, the events and the end of each container's log, all without secrets."""

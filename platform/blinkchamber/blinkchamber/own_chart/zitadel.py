@@ -23,7 +23,7 @@ from joserfc import jwk, jwt
 
 from blinkchamber.clients import zitadel_setup
 from blinkchamber.own_chart import pods, stored_secrets
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes import file_objects, listing
@@ -138,7 +138,7 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
     if account[zitadel_setup.TOKEN_ID_KEY]:  # only a token with an id can be revoked later
         account |= stored_secrets.issuer_record(part, issuer=issuer)
     if client.ca:
-        account[CA] = client.ca
+        account[CA_CERT_KEY] = client.ca
     stored_secrets.store(api, part.namespace, ACCOUNT_SECRET, account)
     cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_environment_lines(server), *pods.mounted_texts(api, server)])
     return {"secret": ACCOUNT_SECRET, "issuer": issuer, BCRYPT_COST: cost}

@@ -19,7 +19,7 @@ from blinkchamber.clients import routes
 from blinkchamber.components.identity import runs_real_zitadel
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.workload import DEADLINE
+from chaosblink.clients.workload import BYSTANDER_DEADLINE_MS
 from chaosblink.history import EDGE_REDIS, append_records
 from chaosblink.instances import Services
 from chaosblink.recording.files import EVENT_READS, METRICS
@@ -47,12 +47,12 @@ NODE_PATH_INTERVALS_MS = {
 def special_paths(component: str, whole_node: bool = False) -> list[PathSpec]:
     """Return the paths that measure a fault of a node, the event relay or the edge; none for other components."""
     if whole_node:
-        return [PathSpec(path, interval, DEADLINE) for path, interval in NODE_PATH_INTERVALS_MS.items()]
+        return [PathSpec(path, interval, BYSTANDER_DEADLINE_MS) for path, interval in NODE_PATH_INTERVALS_MS.items()]
     if component == "eventrelay":
         return [PathSpec("eventrelay/persistent", EVENT_INTERVAL_MS, EVENT_DEADLINE_MS)]
     if component == "edge":
         through = {**EDGE_PATH_INTERVALS_MS, f"{EDGE_REDIS}/fresh": 50}
-        return [PathSpec(path, interval, DEADLINE) for path, interval in through.items()]
+        return [PathSpec(path, interval, BYSTANDER_DEADLINE_MS) for path, interval in through.items()]
     return []
 
 

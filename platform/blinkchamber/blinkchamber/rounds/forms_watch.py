@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.connections import Attempt, rotate_addresses
 from chaosblink.history import Operation, Outcome, append_records
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import LoginFailed
@@ -32,7 +32,7 @@ _PAUSE_S, _WITHIN_S = 5.0, 10.0
 def recording_form_logins(route: LoginRoute, folder: Path) -> Iterator[None]:
     """Record a login before the block, one after each pause during it, and one at its end."""
     users = itertools.cycle(seeded_people(route))
-    proxy_addresses = turns(route.address)  # each login starts with another one
+    proxy_addresses = rotate_addresses(route.address)  # each login starts with another one
     tls_context = route.trust()
 
     def record() -> None:

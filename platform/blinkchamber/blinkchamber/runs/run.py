@@ -25,7 +25,7 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.runs import run_folder
 from chaosblink.runs.run import Progress, check_options, finish_downloaded_run, run_experiments
-from chaosblink.system.environment import SUMMARY_FOLLOWS
+from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.terminal import is_verbose
 
 
@@ -62,11 +62,11 @@ def run(
             if not folder:
                 progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
         # With results to include, we print the summary here, and the pod must not print its own.
-        os.environ[SUMMARY_FOLLOWS] = "1" if results else ""
+        os.environ[SUMMARY_FOLLOWS_VARIABLE] = "1" if results else ""
         try:
             code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
         finally:
-            del os.environ[SUMMARY_FOLLOWS]
+            del os.environ[SUMMARY_FOLLOWS_VARIABLE]
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
         return finish_downloaded_run(code, folders, earlier)  # writes the reports of the downloaded folders

@@ -21,7 +21,7 @@ from chaosblink.platforms import TARGET_VARIABLE
 from chaosblink.pytest_plugin import ENCLOSING_RUN
 from chaosblink.recording import own_tests
 from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
-from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from chaosblink.system.locations import ROOT
 
 _EXPERIMENT_BY_FAILOVER_FILE = {
@@ -97,7 +97,11 @@ def try_own(session: object) -> int:
 
 def _failover_files(session: Any) -> list[Path]:
     """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
-    if os.environ.get(DESCRIPTION) or os.environ.get(TARGET_VARIABLE, "local") not in ("local", "kind", "kubernetes"):
+    if os.environ.get(PLATFORM_FILE_VARIABLE) or os.environ.get(TARGET_VARIABLE, "local") not in (
+        "local",
+        "kind",
+        "kubernetes",
+    ):
         return []
     return [
         ROOT / file

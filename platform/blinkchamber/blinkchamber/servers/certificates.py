@@ -28,7 +28,7 @@ from requests.adapters import HTTPAdapter
 
 from blinkchamber.servers.exporter import exporter
 from chaosblink.instances import PlatformError
-from chaosblink.system.environment import forget_network
+from chaosblink.system.environment import drop_network_variables
 
 NO_CHECK_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
@@ -252,7 +252,7 @@ def store_for(variables: Mapping[str, str]) -> CertificateStore:
 def main() -> None:
     """Manage all certificates until the process ends."""
     variables = os.environ
-    forget_network()
+    drop_network_variables()
     servers = [server.partition("=")[2] for server in variables["VAULT_SERVERS"].split()]
     password = Path(variables["SECRETS"], "vault-certificates-password").read_text()
     signer = VaultSigner(

@@ -11,7 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from chaosblink.runs.run_folder import RUNS
+from chaosblink.runs.run_folder import RUNS_FOLDER
 from chaosblink.waiting import until
 from tests.support.running.commands import CHAOSBLINK, Cli
 
@@ -23,7 +23,7 @@ class RunUnderWay:
 
     def __init__(self, platform: str, log: Path) -> None:
         self.log = log
-        before = set(RUNS.glob("*"))
+        before = set(RUNS_FOLDER.glob("*"))
         with log.open("w") as output:
             command = [CHAOSBLINK, "run", "--name", platform, "--experiment", EXPERIMENT, "--rounds", "1"]
             # A shell's background job ignores SIGINT, and its children would inherit that.
@@ -31,7 +31,9 @@ class RunUnderWay:
             self.process = subprocess.Popen(
                 command, stdout=output, stderr=output, start_new_session=True, preexec_fn=with_ctrl_c
             )
-        folder = until(lambda: next((f for f in RUNS.glob("*") if f not in before), None), 60, "the run has a folder")
+        folder = until(
+            lambda: next((f for f in RUNS_FOLDER.glob("*") if f not in before), None), 60, "the run has a folder"
+        )
         assert folder is not None
         self.folder = folder
 

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.system.locations import RUNS
+from chaosblink.system.locations import RUNS_FOLDER
 from tests.support.running.commands import CHAOSBLINK
 
 LEADERS = ("vault-leader-kill", "postgresql-primary-kill", "redis-master-kill")
@@ -20,7 +20,7 @@ def test_every_promise_is_kept_while_each_leader_is_killed_once(
     platform: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     chosen = [f"--experiment={leader}" for leader in LEADERS]
-    before = {*RUNS.glob("*/verdicts.json")}
+    before = {*RUNS_FOLDER.glob("*/verdicts.json")}
     with capfd.disabled():  # show progress and verdicts to the waiting user
         print(flush=True)
         done = subprocess.run(
@@ -29,7 +29,7 @@ def test_every_promise_is_kept_while_each_leader_is_killed_once(
             check=False,
         )
     assert done.returncode == 0
-    new = [file.parent for file in {*RUNS.glob("*/verdicts.json")} - before]
+    new = [file.parent for file in {*RUNS_FOLDER.glob("*/verdicts.json")} - before]
     runs = [folder for folder in new if read_run(folder).facts["platform"] == platform]  # two after --confirm
     kept = [each for folder in runs for each in read_verdicts(folder) if each.verdict == "pass"]
     for promise in ("fault-bites", "nothing-acknowledged-is-lost"):

@@ -11,7 +11,7 @@ import psutil
 from blinkchamber.conformance import exposure
 from blinkchamber.local.target import platform_state_folder
 from chaosblink.platforms import open_target
-from chaosblink.runs.run_folder import RUNS
+from chaosblink.runs.run_folder import RUNS_FOLDER
 
 TOKEN = re.compile(rb"eyJ[\w-]{10,}\.eyJ|[?&]code=[\w-]{8,}")
 """A JWT, or an OIDC code in an address."""
@@ -31,7 +31,7 @@ def files_below(folder: Path) -> list[Path]:
 
 def runs_of(platform: str) -> list[Path]:
     """Folders of this platform's runs: those the interrupted runs left."""
-    return [f.parent for f in RUNS.glob("*/run.json") if json.loads(f.read_text())["platform"] == platform]
+    return [f.parent for f in RUNS_FOLDER.glob("*/run.json") if json.loads(f.read_text())["platform"] == platform]
 
 
 def leaking(platform: str, files: list[Path]) -> list[str]:

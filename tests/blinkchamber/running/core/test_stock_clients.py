@@ -28,8 +28,8 @@ def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
 ) -> None:
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     target = open_target(platform)
-    told = workload.clients(target, "stock-clients", tmp_path, [])
-    postgresql = components.of(target, "postgresql")
+    told = workload.client_spec(target, "stock-clients", tmp_path, [])
+    postgresql = components.for_target(target, "postgresql")
     [primary] = [each for each in postgresql.instances() if postgresql.role(each) == "primary"]
     alone = told.using(replace(PostgresqlRoute.of(told), address=primary.address))
     make_table(told)
@@ -37,7 +37,7 @@ def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
     over = threading.Event()
     for name, spec in (("postgresql/entrance", told), ("postgresql/alone", alone)):
         arguments = (name, psycopg_pool_client(spec), written.append, over)
-        threading.Thread(target=applications.work, args=arguments, daemon=True).start()
+        threading.Thread(target=applications.run_application, args=arguments, daemon=True).start()
     over.wait(2)
     asked = time.monotonic_ns()
     assert cli("switchover", "--name", platform, "postgresql").returncode == 0

@@ -72,7 +72,7 @@ def test_a_redis_server_without_its_masters_data_is_not_promoted(cli: Cli, platf
 def test_writes_return_as_soon_after_a_manual_failover_as_after_a_hand_over(cli: Cli, platform: str) -> None:
     """On its own, Sentinel reconfigures the old master only after 8 s."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
-    servers = components.of(open_target(platform), "redis")
+    servers = components.for_target(open_target(platform), "redis")
     written: list[float] = []
     over = threading.Event()
 

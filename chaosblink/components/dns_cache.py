@@ -28,31 +28,31 @@ os.register_at_fork(after_in_child=_answers.clear)
 os.register_at_fork(after_in_child=_refreshers.clear)
 
 
-def is_address(host: str) -> bool:
+def is_ip_address(host: str) -> bool:
     """Return whether a host is an IP address."""
     with suppress(ValueError):
         return bool(ipaddress.ip_address(host))
     return False
 
 
-def prepare(*hosts: str) -> None:
+def preload(*hosts: str) -> None:
     """Wait for a first answer about each name, so that `addresses` never waits. It starts no thread."""
     for host in hosts:
-        if host and not is_address(host) and host not in _answers:
+        if host and not is_ip_address(host) and host not in _answers:
             _resolve(host)
 
 
-def looked_up(host: str) -> list[str]:
+def addresses_without_refresh(host: str) -> list[str]:
     """Return a host's addresses like `addresses`, but without starting a thread that keeps them fresh."""
-    prepare(host)
+    preload(host)
     return _answers.get(host, [host])
 
 
 def addresses(host: str) -> list[str]:
     """Return a host's latest addresses, those of IPv4 if it has any; none if the name does not exist."""
-    if not host or is_address(host):
+    if not host or is_ip_address(host):
         return [host]
-    prepare(host)
+    preload(host)
     if host not in _refreshers:
         refresher = threading.Thread(target=_keep_fresh, args=(host,), daemon=True)
         if _refreshers.setdefault(host, refresher) is refresher:  # unless another thread was faster
@@ -67,7 +67,7 @@ def address(host: str) -> str:
     raise socket.gaierror(socket.EAI_NONAME, f"{host} has no address")
 
 
-def certified(service: Service, at: str, port: int, usual: str) -> str:
+def certificate_name(service: Service, at: str, port: int, usual: str) -> str:
     """Return the name that the certificate of the server at this address and port must have.
 
     That is `usual`, unless the service's clients have a list of hosts and `usual` is merely the first of them. Each
