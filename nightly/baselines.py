@@ -16,7 +16,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.publish.baselines import may_be_baseline
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording.files import FIGURES
-from chaosblink.recording.snapshot import Snapshot, started
+from chaosblink.recording.snapshot import Snapshot, epoch_seconds
 from chaosblink.signoff import signature
 from chaosblink.system.locations import RUNS_FOLDER
 from nightly import nights
@@ -41,7 +41,7 @@ def fixed(part: str) -> Path:
 
 def last(night: Night, part: str) -> Night | None:
     """Return the last night in which the part passed or was signed. A fixed baseline replaces all before it."""
-    since = started(snapshot_of(fixed(part)).wall) if fixed(part).exists() else 0
+    since = epoch_seconds(snapshot_of(fixed(part)).wall) if fixed(part).exists() else 0
     later = (each for each in night.earlier() if each.plan.began.timestamp() >= since)
     return next((each for each in later if each.size.covers(night.size) and _is_accepted(each, part)), None)
 
@@ -60,7 +60,7 @@ def figures(night: Night, part: str) -> Snapshot:
     """Return a part's figures; PlatformError if they are missing, or are not those that were signed."""
     stored = snapshot_of(night.folder / part / REPORT)
     if signature.is_signed(night.folder):
-        signature.check_figures(night.folder, signature.verified(night.folder), f"{part}/{REPORT}/{FIGURES}")
+        signature.check_figures(night.folder, signature.verified_statement(night.folder), f"{part}/{REPORT}/{FIGURES}")
     return stored
 
 

@@ -13,14 +13,14 @@ from pathlib import Path
 
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish import signing
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import run_facts
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.snapshot import GENERATED_VALUES
-from chaosblink.recording.verdicts import SUITES
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL
 from chaosblink.report import conditions
 from chaosblink.report.overview import summary
 from chaosblink.report.overview.view import cell
@@ -102,7 +102,7 @@ def _scope(run: Run) -> Scope:
         rounds=signed.rounds,
         load=snapshot_of(run.folder).offered or 0,
         strict=all(each.get("options", {}).get("strict") for each in run.facts_with_shards),
-        conformance=SUITES in signed.experiments,
+        conformance=CONFORMANCE_LABEL in signed.experiments,
     )
 
 
@@ -140,8 +140,8 @@ def _why(rule: Criterion, short: list[str], asked: Scope, actual: Scope) -> str:
     rounds = [f"{name} has {actual.rounds.get(name, 0)} of {asked.rounds.get(name)}" for name in short]
     return {
         Criterion.SAME_CODE: f"Its runs tested {theirs or 'no stated version'}, but the night tests {ours or 'none'}.",
-        Criterion.SAME_VALUES: f"Its runs had other values than the night: {names(short)}.",
-        Criterion.ALL_ROUNDS: f"Rounds are missing: {names(rounds)}.",
+        Criterion.SAME_VALUES: f"Its runs had other values than the night: {join_names(short)}.",
+        Criterion.ALL_ROUNDS: f"Rounds are missing: {join_names(rounds)}.",
         Criterion.FULL_LOAD: f"A run had {actual.load:g} of {asked.load:g} requests a second.",
         Criterion.STRICT: "A run was not strict.",
         Criterion.CONFORMANCE_RAN: "Conformance tests that apply to this platform did not run.",

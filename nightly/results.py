@@ -14,16 +14,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.publish.night import evidence_of
 from chaosblink.publish.older_outages import measured_like
 from chaosblink.recording.files import HIGHEST_LOAD, PAGE, RUN, SUMMARY
-from chaosblink.recording.verdicts import FAIL, SUITES, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, Verdict
 from chaosblink.report import comparison_answer, comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
 from chaosblink.report.wording import WORDS, sentence
-from chaosblink.signoff import comparison, gate
+from chaosblink.signoff import comparison, figure_change, gate
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly import baselines, nights, recorded, rules, steps
 from nightly.nights import REPORT, Night
@@ -220,7 +220,7 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
 
 def _options(night: Night, part: Experiments) -> list[str]:
     """Return the options of `chaosblink combine`."""
-    expected = [each.name for each in part.chosen(night.size)] + [SUITES] * part.has_conformance(night.size)
+    expected = [each.name for each in part.chosen(night.size)] + [CONFORMANCE_LABEL] * part.has_conformance(night.size)
     signed = baselines.fixed(part.name)
     baseline = [f"--baseline={signed}", *([] if _is_timed(night, part) else ["--few-rounds"])]
     return [
@@ -264,10 +264,10 @@ def _compare_figures(night: Night, last: Night, part: Experiments, result: Resul
     old, new = (baselines.figures(each, part.name) for each in (last, night))
     report = night.folder / part.name / REPORT
     new, known = measured_like(old, new, report), decide(report).let_pass
-    compared = gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
+    compared = gate.compare_strictly(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
-    if worse := [each.key for each in compared.of(comparison.WORSE)]:
-        rule, why = Criterion.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."
+    if worse := [each.key for each in compared.of(figure_change.WORSE)]:
+        rule, why = Criterion.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {join_names(worse)}."
     elif compared.obstacle:
         rule, why = Criterion.COMPARABLE, f"Not comparable with the night {last.folder.name}: {compared.obstacle}."
     else:

@@ -20,7 +20,7 @@ from pathlib import Path
 from blinkchamber import creator
 from blinkchamber.local.target import platform_state_folder
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.deciding.outcome_rules import NOT_POSSIBLE
+from chaosblink.judgement.deciding.outcome_rules import EXIT_NOT_POSSIBLE
 from chaosblink.recording.files import RUN
 from chaosblink.system.interrupts import interrupts_ignored, interrupts_postponed
 from chaosblink.system.locations import ROOT, RUNS_FOLDER
@@ -61,7 +61,7 @@ def is_due(part: Part, folder: Path) -> bool:
     """Return whether a step has not ended, or could not begin its run. A step with a result is never repeated."""
     if not (ended := nights.read(folder / ENDED, Ended)):
         return True
-    return isinstance(part, Experiments) and ended.code == NOT_POSSIBLE and not any(folder.glob(f"*/{RUN}"))
+    return isinstance(part, Experiments) and ended.code == EXIT_NOT_POSSIBLE and not any(folder.glob(f"*/{RUN}"))
 
 
 def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:

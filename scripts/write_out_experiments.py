@@ -13,7 +13,7 @@ import yaml
 
 from chaosblink.cli.showing import REVERT_STEP
 from chaosblink.experiments import methods
-from chaosblink.judgement import kinds
+from chaosblink.judgement import experiment_selection
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 HEADING = "# The rest is written out from"
@@ -24,8 +24,12 @@ NOTE = """methods/{method}.yaml for BlinkChamber. Other platforms get their own 
 
 def defaults() -> list[Path]:
     """Return the files of the default experiments."""
-    labels = kinds.labels_in(EXPERIMENTS_FOLDER)
-    return [file for name, file in kinds.files_in(EXPERIMENTS_FOLDER).items() if "default" in labels[name].tags]
+    labels = experiment_selection.labels_in(EXPERIMENTS_FOLDER)
+    return [
+        file
+        for name, file in experiment_selection.experiment_files(EXPERIMENTS_FOLDER).items()
+        if "default" in labels[name].tags
+    ]
 
 
 def written_out(file: Path) -> str:
@@ -34,7 +38,7 @@ def written_out(file: Path) -> str:
     content = yaml.safe_load(head)
     whole = methods.with_all_steps(content) | {"rollbacks": [REVERT_STEP]}
     head = re.sub(r"(?m)^(extensions: .*)\}\]$", rf"\1, written_out: '{methods.checksum(whole)}'}}]", head)
-    note = NOTE.format(method=kinds.extension(content)["method"], name=file.stem)
+    note = NOTE.format(method=experiment_selection.chaosblink_extension(content)["method"], name=file.stem)
     parts = [_dumped({key: whole[key]}) for key in methods.WRITTEN_OUT]
     return f"{head}\n{HEADING} {note}" + "\n".join(parts)
 

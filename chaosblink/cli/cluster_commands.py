@@ -28,7 +28,7 @@ class _Rights(click.Choice):
 
     @cached_property
     def choices(self) -> tuple[str, ...]:  # type: ignore[override]
-        return tuple(sorted(set(traits.rights().values())))
+        return tuple(sorted(set(traits.required_rights().values())))
 
 
 @click.command()

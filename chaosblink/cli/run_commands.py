@@ -220,7 +220,7 @@ def report(
     The exit code is that of the run, or 2 when the folder has no run.
     """
     from chaosblink.judgement.deciding.outcome import decide
-    from chaosblink.judgement.promises import ask
+    from chaosblink.judgement.run_promises import judge_by_other_promises
     from chaosblink.publish.earlier import Earlier, check_distinct
     from chaosblink.publish.outputs import print_table, publish
     from chaosblink.recording.recorded_run import check_folder
@@ -229,7 +229,7 @@ def report(
     check_distinct(baseline, run)
     earlier = Earlier.named(baseline, history, few_rounds)
     run = folder_for_report(run)
-    ask(run, promises)  # stores which promises judge the run from now on
+    judge_by_other_promises(run, promises)  # stores which promises judge the run from now on
     page = publish(run, earlier)
     print_table(run)
     click.echo(f"report: {page}")
@@ -239,10 +239,13 @@ def report(
 def folder_for_report(run: Path) -> Path:
     """Return the run's folder, or a copy if it must not be changed, and say so."""
     from chaosblink.publish.outputs import writable
-    from chaosblink.signoff.signature import sealed
+    from chaosblink.signoff.signature import covering_signed_folder
 
     if (place := writable(run)) != run:
-        click.echo(f"{run} is {'signed' if sealed(run) else 'not writable'}: its report goes to {place}", err=True)
+        click.echo(
+            f"{run} is {'signed' if covering_signed_folder(run) else 'not writable'}: its report goes to {place}",
+            err=True,
+        )
     return place
 
 
@@ -299,7 +302,7 @@ def combine(
     with _removed_on_error(run):
         combining.write(shards, absent, run)
         if listed:
-            with circumstances.changed(run) as stored:
+            with circumstances.editing(run) as stored:
                 stored.known = known_failures
         page = publish(run, earlier)
     print_table(run)

@@ -60,7 +60,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
 
     Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
-    from chaosblink.judgement.verdicts import check_whole
+    from chaosblink.judgement.verdicts import raise_if_evidence_lost
     from chaosblink.publish.earlier import check_distinct
     from chaosblink.publish.older_outages import measured_like
     from chaosblink.publish.snapshots import snapshot_of
@@ -70,7 +70,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
     if highest_load.is_in(old) or highest_load.is_in(new):
         _compare_searches(old, new)
     check_distinct(old, new)
-    check_whole(new)
+    raise_if_evidence_lost(new)
     baseline = snapshot_of(old)
     # An earlier release may have defined an outage differently, so the new run is measured as the baseline was.
     new_figures = measured_like(baseline, snapshot_of(new), new)
@@ -86,13 +86,13 @@ def _compare_searches(old: Path, new: Path) -> NoReturn:
     """Compare two folders of `run --find-load`, and exit with the answer's code."""
     from chaosblink.report import highest_load
     from chaosblink.report.comparison_answer import CANNOT_TELL, NOT_WORSE, WORSE, ComparisonAnswer
-    from chaosblink.signoff.comparison import LIGHTER
+    from chaosblink.signoff.run_regressions import LIGHTER_LOAD_SHARE
 
     before, now = highest_load.read(old), highest_load.read(new)
     lines, is_worse = highest_load.compared(before, now)
     if is_worse:
         answer = ComparisonAnswer(WORSE, "the platform copes with less than in the earlier search.")
-    elif now.highest < LIGHTER * before.highest:
+    elif now.highest < LIGHTER_LOAD_SHARE * before.highest:
         reason = f"the new search survived only {now.highest:g} of {before.highest:g} requests a second. Repeat it."
         answer = ComparisonAnswer(CANNOT_TELL, reason)
     else:
@@ -191,7 +191,7 @@ def verify(
     from chaosblink.cli.requirements import Requirements
     from chaosblink.cli.verification import examine
     from chaosblink.signoff.signature import NotVerified
-    from chaosblink.signoff.signers import Signers
+    from chaosblink.signoff.signers import AllowedSigners
 
     if signers and any_signer:
         raise PlatformError("--signers and --any-signer contradict each other: leave out one of them")
@@ -200,7 +200,7 @@ def verify(
     requirements = Requirements(**required)
     allowed = None
     if not any_signer:
-        allowed = Signers.read(signers) if signers else Signers.of_git()
+        allowed = AllowedSigners.read(signers) if signers else AllowedSigners.of_git()
     try:
         folder = examine(run, allowed)
     except NotVerified as error:
@@ -223,7 +223,7 @@ def verify(
 
 def _print(*lines: str) -> None:
     """Print lines with their control characters escaped: names in a folder from elsewhere may contain any."""
-    from chaosblink.recording.waivers import is_text
+    from chaosblink.recording.waivers import is_safe_to_print
 
     for line in lines:
-        click.echo("".join(each if is_text(each) else ascii(each)[1:-1] for each in line))
+        click.echo("".join(each if is_safe_to_print(each) else ascii(each)[1:-1] for each in line))

@@ -19,7 +19,7 @@ from chaosblink.recording.recorded_run import check_folder
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import HARMLESS, FileChange
 from chaosblink.signoff.signature import Decision, SignedScope
-from chaosblink.signoff.signers import Signers
+from chaosblink.signoff.signers import AllowedSigners
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,14 +62,14 @@ class SignedFolder:
         yield from signature_lines.scope_lines(self.scope, briefly=bool(objections or self.changes or self.absent))
 
 
-def examine(folder: Path, signers: Signers | None) -> SignedFolder:
+def examine(folder: Path, signers: AllowedSigners | None) -> SignedFolder:
     """Check a folder's signature and files; NotVerified if the signature is invalid, or `signers` do not allow it."""
     if not (signature.is_signed(folder) or signature.is_night(folder) or (folder / FIGURES).exists()):
         check_folder(folder)  # a wrong folder gets a better message than "not signed"
-    verified = signature.checked(folder, signers)
+    verified = signature.verify_signature(folder, signers)
     statement = verified.statement
     changes = signature.differences(folder, statement)
-    absent = signature.beyond_baseline(statement, changes)
+    absent = signature.removals_for_baseline(statement, changes)
     changes = [change for change in changes if change not in absent]
     scope = statement.decision.scope
     # What an earlier release did not sign can be read from the run, but only if all its files are as they were signed.

@@ -26,7 +26,7 @@ from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed_paths
 from chaosblink.history import UNANSWERED_REASON, UNUSED_LIBRARY_SUFFIX, Operation, Outcome, client_kind_of, store_of
 from chaosblink.instances import LIBRARIES_SETTING, Service
-from chaosblink.recording.files import APPLICATIONS
+from chaosblink.recording.files import STOCK_WRITES
 from chaosblink.system.child_process import watch_for_stop
 
 WRITE_EVERY_S = 0.25
@@ -115,7 +115,7 @@ async def run(spec: Spec) -> None:
     stop_threads = threading.Event()
     loop = asyncio.get_running_loop()
     clients = stock_client_factories(spec)
-    recorder = Recorder(Path(spec.folder), list(clients), APPLICATIONS)
+    recorder = Recorder(Path(spec.folder), list(clients), STOCK_WRITES)
     waiting: dict[str, int] = {}
 
     def record(operation: Operation) -> None:

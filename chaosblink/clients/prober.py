@@ -23,7 +23,7 @@ from pathlib import Path as File
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import PATIENT_KINDS, Event, Operation, Outcome, client_kind_of, to_json_line
-from chaosblink.recording.files import HISTORY, PATIENT, TIMELINE
+from chaosblink.recording.files import HISTORY, PATIENT_WRITES, TIMELINE
 
 
 class Recorder:
@@ -42,7 +42,7 @@ class Recorder:
     def operation(self, operation: Operation) -> None:
         """Keep a finished operation for the next flush."""
         self.counts[operation.path][operation.outcome] += 1
-        file = PATIENT if client_kind_of(operation.path) in PATIENT_KINDS else self._history
+        file = PATIENT_WRITES if client_kind_of(operation.path) in PATIENT_KINDS else self._history
         self._lines[file].append(to_json_line(operation))
 
     def event(self, event: Event) -> None:

@@ -13,7 +13,7 @@ from enum import Enum, auto
 from typing import Any, Self
 
 from chaosblink.instances import Instance
-from chaosblink.recording.verdicts import says_lost
+from chaosblink.recording.verdict_files import reason_reports_loss
 
 WRONG_ACCOUNT_REMEDY = "correct the account in {accounts}"
 """The remedy that products share for a refused login."""
@@ -46,7 +46,7 @@ class Failure:
     @property
     def lost_writes(self) -> bool:
         """Whether acknowledged writes are missing."""
-        return says_lost(self.why) if self.lost is None else self.lost > 0
+        return reason_reports_loss(self.why) if self.lost is None else self.lost > 0
 
 
 class LikelyCause(str):

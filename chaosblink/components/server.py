@@ -29,8 +29,8 @@ from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
-    from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
+    from chaosblink.judgement.checkers.server_copies import WriteTally
     from chaosblink.recording.readiness import Size
 
 MAX_FOLLOWER_LAG_S = 10.0
@@ -176,7 +176,7 @@ class Server:
         return 0.0
 
     @classmethod
-    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, Tally], bool]:  # noqa: ARG003
+    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, WriteTally], bool]:  # noqa: ARG003
         """Return a round's `plain` and `confirmed` writes if they differ, and whether only the latter are promised."""
         return {}, False
 

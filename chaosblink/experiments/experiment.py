@@ -36,7 +36,7 @@ from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
 from chaosblink.experiments.variables import check_used
 from chaosblink.faults.effect import int_argument
 from chaosblink.injection.staged import REVERT, StagedPlan
-from chaosblink.judgement import kinds, promises
+from chaosblink.judgement import experiment_selection, promises
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.file.place_keys import FAILOVER
 from chaosblink.system import scalars, text_files, yaml_files
@@ -212,7 +212,7 @@ def from_content(file: Path, content: dict[str, Any]) -> Experiment:
         for each in our_actions
         if each["func"] == "staged"
     ]
-    extensions = kinds.extension(content)
+    extensions = experiment_selection.chaosblink_extension(content)
     also_used = _also_used(file, extensions)
     if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
         raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
@@ -286,7 +286,7 @@ def _component_under_fault(file: Path, tags: tuple[str, ...], victims: list[str]
 
 def installed_files() -> dict[str, Path]:
     """Return name and file of every experiment in `experiments/`."""
-    return kinds.files_in(EXPERIMENTS_FOLDER)
+    return experiment_selection.experiment_files(EXPERIMENTS_FOLDER)
 
 
 def read_installed(complain: Callable[[str], None]) -> list[Experiment]:

@@ -26,9 +26,9 @@ from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.experiments import experiment, experiment_parts, methods, storm_plan
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.history import READ_BACK_KEY, USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, user_path_name
-from chaosblink.judgement import kinds, promises
-from chaosblink.judgement.checkers import checker, of_kind
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement import experiment_selection, promise_entries
+from chaosblink.judgement.checkers import checker_names_of_kind, get_checker
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.file.method_settings import BOUNDS, FileSettings
@@ -96,7 +96,7 @@ def promises_for(chosen: Iterable[Experiment], description: FileSettings, copies
     """Return the promises of these experiments; `copies` is the number of each store's servers."""
     binders = [_PromiseMaker(each, description, copies) for each in chosen]
     by_id: dict[str, Promise] = {}
-    for template in promises.of_engine():
+    for template in promise_entries.builtin_entries():
         for binder in (each for each in binders if each.is_judged_by(template)):
             for promise in binder.promises(template):
                 # Experiments share a promise, unless the file gives one of them a bound of its own.
@@ -107,15 +107,15 @@ def promises_for(chosen: Iterable[Experiment], description: FileSettings, copies
     return list(by_id.values())
 
 
-def _labels_of_users_experiment(chosen: Experiment) -> kinds.Labels:
+def _labels_of_users_experiment(chosen: Experiment) -> experiment_selection.Labels:
     """Return the labels by which promises select a user's own experiment. Most of its own tags are ignored."""
     tags = (chosen.component, "own-file")
     if chosen.storm_s:
-        return kinds.Labels((*tags, STORM))
+        return experiment_selection.Labels((*tags, STORM))
     actions = [step["provider"] for step in chosen.content.get("method", ()) if step.get("type") == "action"]
     fault_count = sum(map(_injects_a_fault, actions))
     has_several_outages = fault_count > 1 or REPEATED_OUTAGES & {*chosen.faults, *chosen.tags}
-    return kinds.Labels((*tags, "several-faults") if has_several_outages else tags)
+    return experiment_selection.Labels((*tags, "several-faults") if has_several_outages else tags)
 
 
 def _injects_a_fault(provider: dict[str, Any]) -> bool:
@@ -141,7 +141,9 @@ class _PromiseMaker:
         if chosen.component == SERVERS_KEY:
             self._hit = description.components or self._hit
         self._labels = (
-            _labels_of_users_experiment(chosen) if chosen.has_file else kinds.Labels(chosen.tags, chosen.method)
+            _labels_of_users_experiment(chosen)
+            if chosen.has_file
+            else experiment_selection.Labels(chosen.tags, chosen.method)
         )
         self._stores = {name: store for name in description.components if (store := stores.store_class_of(name))}
         self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
@@ -155,7 +157,9 @@ class _PromiseMaker:
             if not (facts[key] == wanted or bool(facts[key]) is wanted):
                 return False
         applies_to = template["applies_to"]
-        return applies_to == kinds.EVERY or bool(kinds.matching(applies_to, {self.name: self._labels}))
+        return applies_to == experiment_selection.EVERY or bool(
+            experiment_selection.matching_experiments(applies_to, {self.name: self._labels})
+        )
 
     def _facts(self) -> dict[str, str | bool]:
         """Return the value of each key that a template's `needs` may ask for."""
@@ -214,9 +218,9 @@ class _PromiseMaker:
         for store in self._stores.values():
             if not store.finds_stock_writes:
                 uncovered += store.stock_clients
-        if promise.checker not in of_kind(Kind.LOSS) or not uncovered:
+        if promise.checker not in checker_names_of_kind(Kind.LOSS) or not uncovered:
             return promise
-        scope = f"; this covers the suite's own writers, but not {names(uncovered)}"
+        scope = f"; this covers the suite's own writers, but not {join_names(uncovered)}"
         return replace(promise, sentence=promise.sentence + scope, case_name=promise.case_name or promise.sentence)
 
     def _for_each_store(self, template: dict[str, Any]) -> Iterator[Promise]:
@@ -229,7 +233,7 @@ class _PromiseMaker:
 
     def _filled(self, template: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
         """Return the promise of a template. `bounds` are in seconds, and a promise has milliseconds."""
-        fields = {key: value for key, value in template.items() if key not in promises.OF_ENGINE_ONLY}
+        fields = {key: value for key, value in template.items() if key not in promise_entries.BUILTIN_ONLY_KEYS}
         fields = {"source": "the platform file", **_substituted(fields, words), "experiments": []}
         if fields["bound"] in BOUNDS:
             fields["bound"] = 1000 * bounds[fields["bound"]]
@@ -251,7 +255,7 @@ class _PromiseMaker:
         chosen = self._chosen
         is_default = DEFAULT_TAG in self._labels.tags
         we_undo_it = methods.HELD_TAG in self._labels.tags  # otherwise the fault ends by itself
-        event = "the fault" if chosen.has_file else kinds.extension(chosen.content)["event"]
+        event = "the fault" if chosen.has_file else experiment_selection.chaosblink_extension(chosen.content)["event"]
         fault_name = chosen.name.removeprefix(f"{chosen.component}-")
         return more | {
             "component": STORM if chosen.storm_s else chosen.component,
@@ -270,13 +274,13 @@ class _PromiseMaker:
 def _split_for_managed_service(promise: Promise) -> Iterator[Promise]:
     """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
     unchecked = replace(promise, checker="not_run", arguments={"why": WHY_UNCHECKED_IF_MANAGED})
-    if checker(promise.checker).needs_servers:
+    if get_checker(promise.checker).needs_servers:
         yield unchecked
     elif promise.id in ENDPOINT_SENTENCES:
         yield replace(promise, sentence=ENDPOINT_SENTENCES[promise.id], case_name=None)
     else:
         yield promise
-    if promise.checker in of_kind(Kind.LOSS) and promise.arguments.get("stores") == "under-fault":
+    if promise.checker in checker_names_of_kind(Kind.LOSS) and promise.arguments.get("stores") == "under-fault":
         yield replace(
             unchecked, id="followers-lose-nothing", sentence=ON_FOLLOWERS, case_name=None, bound=0, unit="writes"
         )

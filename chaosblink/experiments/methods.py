@@ -24,7 +24,7 @@ from chaoslib import substitute
 from chaosblink import components
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.kinds import METHODS, extension
+from chaosblink.judgement.experiment_selection import METHODS, chaosblink_extension
 from chaosblink.platforms.file.method_settings import (
     CONVERTERS,
     HOLD_FACTOR,
@@ -156,12 +156,12 @@ def generate_experiment(
 
 def with_all_steps(content: Content, description: FileSettings | None = None) -> Content:
     """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
-    if not {"method", "ends"} & extension(content).keys():
+    if not {"method", "ends"} & chaosblink_extension(content).keys():
         return content
     content = _without_written_out(content)
     applied = _AppliedMethod(content, description or installed_description())
     used_up = ("method", "ends", _CHECKSUM, *CONVERTERS)  # these settings have gone into the steps
-    other_settings = {key: value for key, value in extension(content).items() if key not in used_up}
+    other_settings = {key: value for key, value in chaosblink_extension(content).items() if key not in used_up}
     extended = {
         "round_takes_s": applied.longest_s,
         **other_settings,
@@ -196,9 +196,9 @@ def _without_written_out(content: Content) -> Content:
 
     The rollback is left to our control, which never undoes the faults of another run that holds the platform.
     """
-    if not {"method", _CHECKSUM} <= extension(content).keys():
+    if not {"method", _CHECKSUM} <= chaosblink_extension(content).keys():
         return content
-    if extension(content)[_CHECKSUM] != checksum(content):
+    if chaosblink_extension(content)[_CHECKSUM] != checksum(content):
         raise PlatformError(
             "its steps, hypothesis or rollbacks were changed, but it still names a shared method: "
             "remove `method` from its `extensions`, or edit the output of `chaosblink show` instead"
@@ -217,7 +217,7 @@ class _AppliedMethod:
 
     def __init__(self, content: Content, description: FileSettings) -> None:
         self._content = content
-        own = extension(content)
+        own = chaosblink_extension(content)
         self._component = str(next(iter(content.get("tags", ())), ""))
         if self._component not in components.SERVER_CLASSES:
             raise PlatformError(
@@ -321,7 +321,7 @@ class _AppliedMethod:
     def steps(self) -> Iterator[Content]:
         """Yield the steps that inject the fault, hold it, end it, and wait for redundancy."""
         steps = deepcopy(self.method.steps)
-        is_shared_method = "method" in extension(self._content)
+        is_shared_method = "method" in chaosblink_extension(self._content)
         if is_shared_method:
             steps = substitute([_expanded_step(step) for step in steps], self._words(), None)
         if self.ends in (AFTER_A_WHILE, _AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
@@ -350,7 +350,7 @@ class _AppliedMethod:
 
 def _method_of(content: Content) -> Method:
     """Return the method that an experiment names, or its own steps; PlatformError if it is not clear which."""
-    own = extension(content)
+    own = chaosblink_extension(content)
     steps = content.get("method") or []
     if "method" not in own:
         if own["ends"] not in ENDINGS or not steps:

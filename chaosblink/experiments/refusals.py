@@ -42,7 +42,7 @@ class UnopenedCluster(FileTarget):
 
         self.parts = parts
         self._refusal = described.why_fault_impossible
-        self._granted = list(traits.rights().values() if granted is None else granted)
+        self._granted = list(traits.required_rights().values() if granted is None else granted)
 
     def cannot(self, fault: str) -> str:
         return self._refusal(fault, self._granted)

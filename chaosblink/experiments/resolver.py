@@ -16,7 +16,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import kinds
+from chaosblink.judgement import experiment_selection
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.platform_file import Parts
@@ -116,7 +116,7 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
     if any(isinstance(each, watched_maintenance.Maintenance) for each in chosen):
         return len(names)
     if not isinstance(target, FileTarget):
-        return len(names.union(kinds.files_in(EXPERIMENTS_FOLDER)))
+        return len(names.union(experiment_selection.experiment_files(EXPERIMENTS_FOLDER)))
     possible = _checked_against_file(file_choice.generated_experiments(target.parts).values(), target.parts).possible
     return len(names.union(each.name for each in possible))
 

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from chaosblink.history import SHARDED_STORE
-from chaosblink.judgement import kinds
+from chaosblink.judgement import experiment_selection
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 SETS = 3
@@ -32,7 +32,7 @@ def draw_seed(named: Sequence[str]) -> int:
     Logins use set 1 as their cache, so even a run of one round should hit it. We search for a fitting seed instead of
     fixing the set, so that the seeds of earlier runs still give the same plans.
     """
-    tags = {name: labels.tags for name, labels in kinds.labels_in(EXPERIMENTS_FOLDER).items()}
+    tags = {name: labels.tags for name, labels in experiment_selection.labels_in(EXPERIMENTS_FOLDER).items()}
     wanted = {Path(each).stem for each in named} or {name for name in tags if "default" in tags[name]}
     # An experiment's first tag is the store that it hits, and SHARDED_STORE is the only store with several sets.
     steered = [name for name in tags if name in wanted and SHARDED_STORE in tags[name][:1]]

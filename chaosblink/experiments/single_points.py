@@ -24,7 +24,7 @@ from chaosblink.experiments import experiment, methods, server_groups
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.judgement.kinds import extension
+from chaosblink.judgement.experiment_selection import chaosblink_extension
 from chaosblink.platforms import selectors
 from chaosblink.platforms.file.method_settings import FileSettings
 from chaosblink.platforms.file.platform_file import Parts
@@ -60,7 +60,7 @@ class SinglePointExperiment(Experiment):
 def _faults_by_suffix(together: bool = False) -> dict[str, str]:
     """Return the faults that can take a server away, or several `together`, by the suffix of their experiments."""
     by_suffix = {}
-    for fault, traits in recording_traits.of_engine().items():
+    for fault, traits in recording_traits.of_builtin_faults().items():
         can_take_away = bool(traits.done)  # only such faults have this word for their effect, as in `killed`
         would_split_victims = together and traits.splits  # a partition would cut them off from each other too
         if can_take_away and not would_split_victims:
@@ -164,7 +164,9 @@ def _checked_against_victims(chosen: SinglePointExperiment, target: FileTarget) 
     else:
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP_TAG) if may_stop else chosen.tags
-    basic_faults = recording_traits.of(arguments["fault"]).builds_on  # what each server must allow, such as `kill`
+    basic_faults = recording_traits.of_fault(
+        arguments["fault"]
+    ).builds_on  # what each server must allow, such as `kill`
     reasons = []
     if isinstance(target, HostsTarget):
         reasons = [target.cannot_hit(victim.name, fault) for victim in victims for fault in basic_faults]
@@ -193,7 +195,7 @@ def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **v
     """Make one experiment. `victims` are the arguments of `take_away`, and `in_words` names them in the title."""
     name = f"{subject.replace('.', '-')}-{suffix}"  # with a dot, it would be taken for a file
     fault = _faults_by_suffix()[suffix]
-    traits = recording_traits.of(fault)
+    traits = recording_traits.of_fault(fault)
     times = _times(parts, name)
     event = f"{in_words} is {traits.done}"
     bounds = {"back_within": times.back_within, "redundant_within": times.redundant_within}
@@ -217,7 +219,9 @@ def _make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **v
     steady = content["steady-state-hypothesis"]
     steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
     content["method"][-1]["name"] = "every server is in service again"
-    extension(content).update(event=event, round_takes_s=times.away + 2 * times.back_within + times.redundant_within)
+    chaosblink_extension(content).update(
+        event=event, round_takes_s=times.away + 2 * times.back_within + times.redundant_within
+    )
     parsed = experiment.from_content(Path(name), content)
     return replace(
         SinglePointExperiment(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),

@@ -76,7 +76,7 @@ def victims_among(names: Iterable[str]) -> Victims:
 
 def _cards() -> list[tuple[str, traits.Card]]:
     """Return the cards of all installed faults, each with its fault's name, in the order of the deck."""
-    cards = [(name, card) for name in faults.names() for card in traits.of(name).cards]
+    cards = [(name, card) for name in faults.names() for card in traits.of_fault(name).cards]
     return sorted(cards, key=lambda each: each[1].place)
 
 

@@ -26,7 +26,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.method_settings import FileSettings, Settings
@@ -190,7 +190,7 @@ def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **ar
 
 def _not_run_if_managed(promise: Promise, description: FileSettings) -> Promise:
     """Report a promise as not run if it needs every server, because a managed service shows only its leader."""
-    if description.managed and checker(promise.checker).needs_servers:
+    if description.managed and get_checker(promise.checker).needs_servers:
         return replace(promise, checker="not_run", arguments={"why": for_platform.WHY_UNCHECKED_IF_MANAGED})
     return promise
 

@@ -79,7 +79,7 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
     try:
         fault = create_fault(target, entry.fault, entry.arguments, entry.ttl)
         ended_at = None  # now
-        if traits.of(entry.fault).disk and hasattr(fault, "restore"):
+        if traits.of_fault(entry.fault).disk and hasattr(fault, "restore"):
             # `restore` also waits for the servers to recover, so it says when the fault itself ended. `prompted` makes
             # them write meanwhile. It is imported late to keep a waiting guardian small, like `after_undo` below.
             from chaosblink.injection.prompting import forcing_writes

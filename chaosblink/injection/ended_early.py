@@ -19,7 +19,7 @@ from chaosblink.recording import traits
 def record_lapsed_faults(target: Target, selector: str = "") -> None:
     """Mark the open faults that no longer hold. Call this just before their undo, with the same `selector`."""
     for entry in map(journal.load, journal.open_faults(target)):
-        is_freeze_or_network_fault = {"pause", "isolate"} & {*traits.of(entry.fault).builds_on}
+        is_freeze_or_network_fault = {"pause", "isolate"} & {*traits.of_fault(entry.fault).builds_on}
         is_selected = selector in ("", entry.selector)
         if not (is_freeze_or_network_fault and entry.status == "injected" and is_selected):
             continue

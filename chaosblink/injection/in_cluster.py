@@ -53,7 +53,7 @@ class AgentFault:
         self._name = name
         self._ttl = ttl
         self._arguments = arguments
-        if name not in (supported := traits.of_agents()):
+        if name not in (supported := traits.faults_injected_by_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
         self._fault = faults.create(self._name, target, **arguments)  # never injected here, but it checks the arguments
 
@@ -199,7 +199,7 @@ class ClusterDriver(faults.Driver):
     """Creates the faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
 
     def refusal(self, name: str) -> str:
-        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.of_agents()
+        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.faults_injected_by_agents()
         if why := super().refusal(name):
             return why
         return f"{name} needs a local platform" if needs_local else ""

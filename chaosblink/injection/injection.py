@@ -73,7 +73,7 @@ def inject_planned(target: Platform, entry: journal.Entry, arm: Callable[[Path],
     arm(entry_file)
     try:
         fault = driver.create_fault(target, entry.fault, entry.arguments, entry.ttl)
-        traits = recording_traits.for_timeline(entry.fault)
+        traits = recording_traits.timeline_data(entry.fault)
         with journal.lock_entry(entry_file):
             add_event("fault", entry.label("injecting"))
             with prompting.forcing_writes(target, entry.fault, [each.instance for each in entry.victims], is_full=True):

@@ -62,7 +62,7 @@ class HostsDriver(faults.Driver):
         stores = [component for component, part in self.target.parts.items() if part.product.has_data]
         if not stores:
             stores = [""]  # matches no server, but the refusals of the whole platform still apply
-        names = [name for name in fault_names() if not traits.of(name).on_request]
+        names = [name for name in fault_names() if not traits.of_fault(name).on_request]
         refusals = [self.refusal_for(name, store) for name in names for store in stores]
         return list(dict.fromkeys(why for why in refusals if why))
 
@@ -79,7 +79,7 @@ class HostsDriver(faults.Driver):
 
 def fault_names() -> list[str]:
     """Return the faults that exist for hosts. The basic ones come first, because others repeat their refusals."""
-    return sorted(filter(_class_of, faults.names()), key=lambda name: not traits.of(name).basic)
+    return sorted(filter(_class_of, faults.names()), key=lambda name: not traits.of_fault(name).basic)
 
 
 def _class_of(name: str) -> type[HostedFault] | None:

@@ -72,7 +72,7 @@ def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
     """Return the `Disk` of each named server; none unless the fault is a full disk and we have the accounts."""
     with suppress(PlatformError, OSError):
         has_accounts = isinstance(target, Target)  # an agent's platform is no `Target`
-        if traits.of(fault).disk == "full" and has_accounts:
+        if traits.of_fault(fault).disk == "full" and has_accounts:
             servers = {
                 each: components.for_target(target, each.component) for each in target.instances() if each.name in names
             }

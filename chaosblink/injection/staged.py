@@ -81,14 +81,14 @@ class StagedPlan:
 
 
 def _can_be_staged(fault: str) -> bool:
-    return traits.of(fault).staged is not None
+    return traits.of_fault(fault).staged is not None
 
 
 def _why_cannot_end(fault: str) -> str:
     """Return why a fault cannot be ended at a stage; empty if its victim lives on."""
-    if traits.of(fault).hangs:
+    if traits.of_fault(fault).hangs:
         return ""
-    able = [name for name in faults.names() if _can_be_staged(name) and traits.of(name).hangs]
+    able = [name for name in faults.names() if _can_be_staged(name) and traits.of_fault(name).hangs]
     return f"a {fault} cannot be ended at a stage: use {' or '.join(able)}"
 
 
@@ -112,8 +112,8 @@ def inject_staged(target: Target, staging: StagedPlan, ttl: float) -> Effect:
 
 def _stage_by_roles(target: Target, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
     """Carry a staging through without logs, by polling the servers' roles."""
-    lasting_arguments = traits.of(staging.fault).lasting  # the leader stays down, or there might be no failover
-    stage_arguments = traits.at_a_stage(staging.fault)
+    lasting_arguments = traits.of_fault(staging.fault).lasting  # the leader stays down, or there might be no failover
+    stage_arguments = traits.staged_arguments(staging.fault)
     first = inject(target, staging.fault, staging.victim, ttl, seed=None, **stage_arguments, **lasting_arguments)
     if staging.stage == STAGE_ELAPSED:
         sighting = StageSighting(STAGE_ELAPSED, old, line="the fault", at=first.t0)
@@ -127,7 +127,7 @@ def _stage_by_roles(target: Target, staging: StagedPlan, old: Instance, ttl: flo
         driver.undo(target, journal.entry_path(target, first.id))
     else:
         hit = second_victim(target, staging.whom, old, {sighting.stage: sighting})
-        second = inject(target, staging.then, selector_for(hit), ttl, **traits.at_a_stage(staging.then))
+        second = inject(target, staging.then, selector_for(hit), ttl, **traits.staged_arguments(staging.then))
         record_stage(staging, sighting, hit, due, second.t0)
     return first
 

@@ -13,27 +13,33 @@ from collections.abc import Callable
 from math import inf
 
 from chaosblink.judgement import timeouts
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
-from chaosblink.judgement.checkers.maintenance import interruptions
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.checkers.finding import Finding, Kind, ns_to_ms
+from chaosblink.judgement.checkers.maintenance import interruption_spans
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.slowness import MOST_LATE, extended, slow_stretches, untimed
-from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, joined, overlap
+from chaosblink.judgement.checkers.slowness import (
+    MAX_BOUND_FACTOR,
+    extended_bound_ms,
+    slow_or_stalled_spans,
+    slow_stretches,
+)
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_in_common
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
 from chaosblink.judgement.promises import Promise
 
-Check = Callable[[Round, float | None], Finding]
+Recheck = Callable[[Round, float | None], Finding]
 """Calls the promise's checker with a round and a bound."""
 
 
 def bounds_a_time(promise: Promise) -> bool:
     """Return whether a promise's bound is a time. A time of 0 is not: it means that no operation may fail."""
-    its_checker = checker(promise.checker)
+    its_checker = get_checker(promise.checker)
     return bool(promise.bound) and its_checker.TIMING and its_checker.kind is not Kind.FAILURES
 
 
-def when_speed_mattered(recorded: Round, kind: Kind, finding: Finding) -> list[Span]:
+def spans_where_speed_mattered(recorded: Round, kind: Kind, finding: Finding) -> list[Span]:
     """Return the spans (ns) in which a slow machine could have caused a finding; none if speed has no bearing on it."""
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     round_end = recorded.events[-1].at
     measured_ns = int((finding.measured or 0) * 1e6)
     is_about_outage = kind in (Kind.OUTAGE, Kind.RECOVERY)
@@ -44,28 +50,32 @@ def when_speed_mattered(recorded: Round, kind: Kind, finding: Finding) -> list[S
     if is_about_outage or kind in (Kind.FAILURES, Kind.SERVICE):
         clients = list(recorded.clients.values())
         bad = [(op.start, op.end) for client in clients for op in client.operations if op.outcome != "ok"]
-        if is_about_outage and recorded.rules.held_is_down:  # requests that hang without failing count too
-            bad += interruptions(clients, t0)
+        if is_about_outage and recorded.rules.counts_held_requests:  # requests that hang without failing count too
+            bad += interruption_spans(clients, t0)
         outage_end = t0 + measured_ns if kind is Kind.OUTAGE else t0
-        return joined([(t0, outage_end), *bad], gap_ns=SHORTEST_NS)
+        return merge_spans([(t0, outage_end), *bad], gap_ns=MIN_WINDOW_NS)
 
     if kind is Kind.TIME and finding.measured is not None:  # without a figure, it never happened, or two servers led
         # Such a time counts from t0 or from the fault's end, so the span allows for both.
         earliest_start = recorded.undone_at or t0
-        latest_start = recorded.reverted or t0
+        latest_start = recorded.reverted_at or t0
         return [(earliest_start, latest_start + measured_ns)]
 
     if kind is Kind.LATENCY:  # it is measured in each client's last 10 s at most
         last_starts = (client.operations[-1].start for client in recorded.clients.values() if client.operations)
-        return joined((last - LONGEST_NS, last) for last in last_starts)
+        return merge_spans((last - MAX_WINDOW_NS, last) for last in last_starts)
     return []
 
 
-def with_allowance(recorded: Round, promise: Promise, finding: Finding, check: Check, mattered: list[Span]) -> Finding:
-    """Return the finding with a slow machine's allowance. `mattered` comes from `when_speed_mattered`."""
-    its_checker = checker(promise.checker)
+def judge_with_allowance(
+    recorded: Round, promise: Promise, finding: Finding, check: Recheck, mattered: list[Span]
+) -> Finding:
+    """Return the finding with a slow machine's allowance. `mattered` comes from `spans_where_speed_mattered`."""
+    its_checker = get_checker(promise.checker)
     slow = slow_stretches(recorded)
-    factor = MOST_LATE if overlap(slow, mattered) else 1  # twice as much, if the machine was slow when it mattered
+    factor = (
+        MAX_BOUND_FACTOR if ns_in_common(slow, mattered) else 1
+    )  # twice as much, if the machine was slow when it mattered
 
     # 1. Whether service returns at all does not depend on time.
     if its_checker.kind is Kind.SERVICE:
@@ -77,22 +87,24 @@ def with_allowance(recorded: Round, promise: Promise, finding: Finding, check: C
     if finding.verdict == "fail" and promise.bound and bounds_a_time(promise):
         if finding.measured is None:
             return finding
-        slow_ms = milliseconds(overlap(untimed(recorded), mattered))
-        return check(recorded, extended(promise.bound, slow_ms))
+        slow_ms = ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), mattered))
+        return check(recorded, extended_bound_ms(promise.bound, slow_ms))
     # 4. Nothing is allowed if the round has no figure, and never returned to normal service.
     if finding.measured is None and not recorded.settings.get("normal_again"):
         return finding
     # 5. Latency may rise twice as much. The wait for the failover has its own bound, so it is not excused here.
     if its_checker.kind is Kind.LATENCY:
-        return its_checker.check(timeouts.excused(recorded, slow, except_outage=True), promise.bound, margin=factor)
+        return its_checker.check(
+            timeouts.with_timeouts_excused(recorded, slow, except_outage=True), promise.bound, margin=factor
+        )
     # 6. Any other promise allows some timeouts.
-    return check(timeouts.excused(recorded, slow), promise.bound)
+    return check(timeouts.with_timeouts_excused(recorded, slow), promise.bound)
 
 
-def only_late(recorded: Round, promise: Promise, check: Check) -> bool:
+def kept_with_unlimited_time(recorded: Round, promise: Promise, check: Recheck) -> bool:
     """Return whether a broken promise would not be broken with unlimited time."""
-    its_checker = checker(promise.checker)
-    without_timeouts = timeouts.all_excused(recorded)
+    its_checker = get_checker(promise.checker)
+    without_timeouts = timeouts.with_all_timeouts_excused(recorded)
     if its_checker.kind is Kind.LATENCY:
         finding = its_checker.check(without_timeouts, promise.bound, margin=inf)
     else:

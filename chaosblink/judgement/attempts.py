@@ -1,7 +1,7 @@
 """Decides which rounds are repeated, and which attempts at a round count for a promise. A failure always counts.
 
-A round is one injected fault, and an *attempt* is a planned round or one of its repeats. A `Checked` holds an attempt's
-finding for each promise (release gate), and its `outline` is the round without the bulky recordings.
+A round is one injected fault, and an *attempt* is a planned round or one of its repeats. A `JudgedRound` holds an
+attempt's finding for each promise (release gate), and its `outline` is the round without the bulky recordings.
 
 - An attempt has a *blind spot* for a promise if our own clients were late, or their recording is incomplete, so that a
   breach could have gone unseen. round.json marks an incomplete recording with `own_trouble`.
@@ -13,15 +13,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import StrEnum
 
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.finding import Finding
-from chaosblink.judgement.checkers.rounds import Round, superseded
-from chaosblink.judgement.one_round import Checked
+from chaosblink.judgement.checkers.rounds import Round, superseded_round_numbers
+from chaosblink.judgement.one_round import JudgedRound
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.verdicts import Verdict
 
 
-class Cause(StrEnum):
+class RepeatCause(StrEnum):
     """Why a round is repeated."""
 
     UNTIMED = "the machine left it untimed"
@@ -29,31 +29,35 @@ class Cause(StrEnum):
     LATE_CLIENTS = "our clients fell behind"
 
 
-def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = False) -> dict[int, Cause]:
+def rounds_to_repeat(
+    checked: Sequence[JudgedRound], strict: bool = False, slow_machine: bool = False
+) -> dict[int, RepeatCause]:
     """Return the planned rounds that need another attempt, each with the first cause that applies.
 
     `strict` and `slow_machine` are the run's options. With either, an untimed round is not repeated.
     """
     may_repeat_untimed = not (strict or slow_machine)
     repeats = {}
-    for number, attempts in _by_round(checked).items():
+    for number, attempts in _group_by_planned_round(checked).items():
         last_is_incomplete = "own_trouble" in attempts[-1].outline.settings
         if may_repeat_untimed and _is_left_untimed(attempts):
-            repeats[number] = Cause.UNTIMED
+            repeats[number] = RepeatCause.UNTIMED
         elif last_is_incomplete and _has_blind_spot(attempts):
-            repeats[number] = Cause.OWN_TROUBLE
+            repeats[number] = RepeatCause.OWN_TROUBLE
         elif not slow_machine and _has_blind_spot(attempts):
-            repeats[number] = Cause.LATE_CLIENTS
+            repeats[number] = RepeatCause.LATE_CLIENTS
     return repeats
 
 
-def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
+def findings_that_count(
+    checked: Sequence[JudgedRound], promise: Promise
+) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each attempt that does not count, by its number.
 
     If our clients could have missed a breach, another attempt counts instead. If no attempt at a round counts, the
     last one is at best not timed. A timed attempt takes the place of one that the machine left untimed.
     """
-    by_round = _by_round(checked)
+    by_round = _group_by_planned_round(checked)
     findings = []
     not_counted = {}
     for attempt in checked:
@@ -73,59 +77,59 @@ def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Ro
     return findings, not_counted
 
 
-def left_out(verdicts: Sequence[Verdict], rounds: Sequence[Round]) -> set[int]:
+def numbers_not_counted(verdicts: Sequence[Verdict], rounds: Sequence[Round]) -> set[int]:
     """Return the numbers of the attempts whose times do not count for these verdicts.
 
     A repeat of an untimed round may be untimed itself, so only the verdicts know which of the two counts.
     """
     if not (verdicts and any(each.settings.get("retimes") for each in rounds)):
-        return superseded(rounds)
+        return superseded_round_numbers(rounds)
     spoilt = {each.number for each in rounds if "own_trouble" in each.settings}
     return spoilt | {int(number) for each in verdicts for number in each.not_counted}
 
 
-def _by_round(checked: Sequence[Checked]) -> dict[int, list[Checked]]:
+def _group_by_planned_round(checked: Sequence[JudgedRound]) -> dict[int, list[JudgedRound]]:
     """Group the attempts by the number of their planned round."""
-    grouped: dict[int, list[Checked]] = {}
+    grouped: dict[int, list[JudgedRound]] = {}
     for each in checked:
         grouped.setdefault(_planned_number(each), []).append(each)
     return grouped
 
 
-def _planned_number(attempt: Checked) -> int:
+def _planned_number(attempt: JudgedRound) -> int:
     """Return the number of the round that an attempt repeats, or else its own."""
     return attempt.outline.repeats or attempt.outline.number
 
 
-def _has_blind_spot(attempts: Sequence[Checked]) -> bool:
+def _has_blind_spot(attempts: Sequence[JudgedRound]) -> bool:
     """Return whether a promise could have been broken unseen in every attempt."""
     return any(all(promise in each.blind_spots for each in attempts) for promise in attempts[-1].blind_spots)
 
 
-def _is_left_untimed(attempts: Sequence[Checked]) -> bool:
+def _is_left_untimed(attempts: Sequence[JudgedRound]) -> bool:
     """Return whether a late time still needs a timed attempt, and no promise is broken."""
     if any(_promises_with_verdict(each, "fail") for each in attempts):
         return False
     untimed_promises = [promise for each in attempts for promise in _promises_with_verdict(each, "not timed")]
-    return any(not _replacements(attempts, promise) for promise in untimed_promises)
+    return any(not _timed_replacements(attempts, promise) for promise in untimed_promises)
 
 
-def _why_replaced(attempt: Checked, attempts: Sequence[Checked], promise: Promise) -> str:
+def _why_replaced(attempt: JudgedRound, attempts: Sequence[JudgedRound], promise: Promise) -> str:
     """Return why another attempt takes this one's place for a promise; empty if none does."""
     finding = attempt.findings[promise.id]
-    replacements = _replacements(attempts, promise.id)
+    replacements = _timed_replacements(attempts, promise.id)
     if finding.verdict == "not timed" and replacements:
-        return f"{Cause.UNTIMED}: {finding.why}"
+        return f"{RepeatCause.UNTIMED}: {finding.why}"
     # If an attempt left any promise untimed, its good times come from a slow machine too, and would distort a
     # comparison. So they give way to an attempt that has timed every promise.
-    is_good_time = finding.verdict == "pass" and checker(promise.checker).TIMING
+    is_good_time = finding.verdict == "pass" and get_checker(promise.checker).TIMING
     has_fully_timed_attempt = any(not _promises_with_verdict(each, "not timed") for each in replacements)
     if is_good_time and _promises_with_verdict(attempt, "not timed") and has_fully_timed_attempt:
-        return Cause.UNTIMED.value
+        return RepeatCause.UNTIMED.value
     return ""
 
 
-def _replacements(attempts: Sequence[Checked], promise: str) -> list[Checked]:
+def _timed_replacements(attempts: Sequence[JudgedRound], promise: str) -> list[JudgedRound]:
     """Return the attempts that have timed a promise, if the round was repeated for being untimed."""
     if not any(each.outline.settings.get("retimes") for each in attempts):
         return []
@@ -133,6 +137,6 @@ def _replacements(attempts: Sequence[Checked], promise: str) -> list[Checked]:
     return [each for each in seen if each.findings[promise].verdict in ("pass", "fail")]
 
 
-def _promises_with_verdict(attempt: Checked, verdict: str) -> list[str]:
+def _promises_with_verdict(attempt: JudgedRound, verdict: str) -> list[str]:
     """Return the ids of the promises on which an attempt got this verdict."""
     return [promise for promise, finding in attempt.findings.items() if finding.verdict == verdict]

@@ -13,22 +13,22 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, Operation
-from chaosblink.judgement.checkers.failures import commonest_errors
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.failures import errors_as_suffix
 from chaosblink.judgement.checkers.finding import Finding, unknown
-from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.clients import Client
 
-CREDENTIALS = "its token or cookie may have expired; add a `login` to the path, or keep a valid one in a `file:`"
-RATE = "they exceed its rate limit or quota; raise that for the test account, or lower `rates.requests`"
+CREDENTIALS_REMEDY = "its token or cookie may have expired; add a `login` to the path, or keep a valid one in a `file:`"
+RATE_REMEDY = "they exceed its rate limit or quota; raise that for the test account, or lower `rates.requests`"
 REMEDIES = {
-    **dict.fromkeys(("status:401", "status:403", "redirected to a login page"), CREDENTIALS),
+    **dict.fromkeys(("status:401", "status:403", "redirected to a login page"), CREDENTIALS_REMEDY),
     **dict.fromkeys(("login:status:400", "login:status:401", "login:status:403"), "check the account of its `login`"),
-    **dict.fromkeys(("status:402", "status:429", "login:status:429"), RATE),
+    **dict.fromkeys(("status:402", "status:429", "login:status:429"), RATE_REMEDY),
 }
 
 
-def refusal(recorded: Round, finding: Finding, check: Callable[[Round], Finding]) -> Finding | None:
+def excuse_refused_requests(recorded: Round, finding: Finding, check: Callable[[Round], Finding]) -> Finding | None:
     """Return an unknown finding in place of one that would pass without such refusals; None if the finding stands.
 
     `check` calls the finding's checker again.
@@ -46,7 +46,7 @@ def refusal(recorded: Round, finding: Finding, check: Callable[[Round], Finding]
     refused: list[Operation] = []
     for client in clients:
         if not _went_down(recorded, client):
-            refused += _refused(client, recorded.t0)
+            refused += _refused_requests(client, recorded.t0)
     if not refused:
         return None
 
@@ -54,11 +54,11 @@ def refusal(recorded: Round, finding: Finding, check: Callable[[Round], Finding]
     if check(as_if_served).verdict != "pass":
         return None
     last = refused[-1]
-    cause = f"the application refused {len(refused)} requests of {last.path}{commonest_errors(refused)}"
+    cause = f"the application refused {len(refused)} requests of {last.path}{errors_as_suffix(refused)}"
     return unknown(f"this round cannot judge the fault, because {cause}; {REMEDIES[last.reason]}")
 
 
-def _refused(client: Client, t0: int) -> list[Operation]:
+def _refused_requests(client: Client, t0: int) -> list[Operation]:
     """Return a client's refused requests; none if all fell into the outage.
 
     An application may answer with such errors while its database is away, and then the fault is to blame.
@@ -74,8 +74,8 @@ def _went_down(recorded: Round, client: Client) -> bool:
     hit_a_store = recorded.rules.refusing_is_down and recorded.stores("under-fault")  # older rounds lack this rule
     if not hit_a_store:
         return False
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     if any(op.reason in REMEDIES and op.end <= t0 for op in client.operations):
         return False
-    surely_hit_at = t0 + recorded.unsure
+    surely_hit_at = t0 + recorded.t0_uncertainty_ns
     return not any(op.outcome == "ok" and op.start > surely_hit_at for op in client.operations)

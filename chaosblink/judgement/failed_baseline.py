@@ -1,7 +1,7 @@
 """Keeps a fault from being blamed for failures that the platform already had before it.
 
 The baseline is the service that each client got before the fault. It has failed if a client was down or had errors.
-`one_round` passes each finding through `reconsidered`, with a function `check` that calls its checker again.
+`one_round` passes each finding through `excuse_earlier_failures`, with a function `check` that calls its checker again.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers import service
-from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
 from chaosblink.judgement.checkers.finding import Finding, Kind
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import slow_stretches
@@ -19,18 +19,22 @@ from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.recording.clients import Client
 
 FAILED_BASELINE = "the platform was unwell before the fault"
-_ABOUT_SERVICE = (Kind.OUTAGE, Kind.RECOVERY, Kind.FAILURES, Kind.SERVICE, Kind.LATENCY)
-_NO_WORSE = 2
+_SERVICE_KINDS = (Kind.OUTAGE, Kind.RECOVERY, Kind.FAILURES, Kind.SERVICE, Kind.LATENCY)
+_MAX_GROWTH_OF_ERRORS = 2
 """Failures merely go on if their share after the fault is at most this multiple of their share before it."""
 
 
-def reconsidered(recorded: Round, kind: Kind, finding: Finding, check: Callable[[Round], Finding]) -> Finding:
+def excuse_earlier_failures(
+    recorded: Round, kind: Kind, finding: Finding, check: Callable[[Round], Finding]
+) -> Finding:
     """Return unknown in place of a failure that a failed baseline explains. Any other failure only mentions it."""
-    if finding.verdict != "fail" or kind not in _ABOUT_SERVICE or recorded.t0 is None:
+    if finding.verdict != "fail" or kind not in _SERVICE_KINDS or recorded.t0 is None:
         return finding
-    begun = service.fault_begun(recorded)
+    begun = service.injection_start(recorded)
     try:
-        troubles = {path: fact for path, client in recorded.clients.items() if (fact := _trouble(client, begun))}
+        troubles = {
+            path: fact for path, client in recorded.clients.items() if (fact := _trouble_before_fault(client, begun))
+        }
     except (AttributeError, KeyError, TypeError, ValueError):  # other checkers report a file in an unexpected format
         return finding
     if not troubles:
@@ -47,7 +51,7 @@ def reconsidered(recorded: Round, kind: Kind, finding: Finding, check: Callable[
 
     def explanation(plain: bool) -> str:
         """Word the reason, either plainly for the report or with exact times for verdicts.json."""
-        clients = names([fact.worded(plain) for fact in troubles.values()])
+        clients = join_names([fact.worded(plain) for fact in troubles.values()])
         where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
         step = f"look for the cause in {where}, then run again"
         return f"{FAILED_BASELINE}, so this round cannot judge it: {clients}; {step}"
@@ -56,20 +60,22 @@ def reconsidered(recorded: Round, kind: Kind, finding: Finding, check: Callable[
     return Finding.of("unknown", None, fact)
 
 
-def _trouble(client: Client, begun: int) -> Fact | None:
+def _trouble_before_fault(client: Client, begun: int) -> Fact | None:
     """Return what was wrong with a client's service before the fault began at `begun` (ns)."""
-    return service.down_before(client, begun) or service.failing(service.until(client, begun))
+    return service.outage_before_fault(client, begun) or service.errors_in_last_window(
+        service.client_until(client, begun)
+    )
 
 
 def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:
     """Yield the bad operations before the fault, and later ones if the same errors went on at about the same rate."""
-    before = service.until(client, begun)
+    before = service.client_until(client, begun)
     yield from (op for op in before.operations if op.outcome != "ok")
-    if service.failing(before):
+    if service.errors_in_last_window(before):
         window = last_window(before.operations)
         reasons = [op.reason for op in window if op.outcome != "ok"]
         after = [op for op in client.operations if op.end > begun]
         same_errors = [op for op in after if op.outcome != "ok" and op.reason in reasons]
-        tolerated_share = min(1, _NO_WORSE * len(reasons) / len(window))
+        tolerated_share = min(1, _MAX_GROWTH_OF_ERRORS * len(reasons) / len(window))
         if len(same_errors) < len(after) * tolerated_share:
             yield from same_errors

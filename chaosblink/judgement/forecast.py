@@ -57,14 +57,14 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
         return Forecast(store, UNKNOWN, not_known, is_waived=not unanswered and bool(turned_off))
 
     # 3. A rule that belongs to no step has failed, and it could not check a condition.
-    if doubts := _assumed([each for each in results if each.status == FAIL and not each.step]):
+    if doubts := _unchecked_conditions([each for each in results if each.status == FAIL and not each.step]):
         why = f"That depends on whether {' and '.join(doubts)}."
         return Forecast(store, FAILS if cannot_commit else UNKNOWN, f"{not_known} {why}")
 
     # 4. The successors are known.
     obstacle = blocking[0].effect if blocking else ""
     answer = " ".join(_sentence(successor, obstacle) for successor in successors)
-    if assumed := _assumed([each for each in results if not each.blocks]):
+    if assumed := _unchecked_conditions([each for each in results if not each.blocks]):
         answer += f" This assumes that {', and that '.join(assumed)}."
     if turned_off:
         answer += f" Turned off: {', '.join(turned_off)}."
@@ -79,7 +79,7 @@ def _successors(results: list[RuleResult]) -> tuple[Successor, ...]:
     return successors
 
 
-def _assumed(results: list[RuleResult]) -> list[str]:
+def _unchecked_conditions(results: list[RuleResult]) -> list[str]:
     """Return the conditions that these rules could not check."""
     return list(dict.fromkeys(what for each in results for what in each.assumed))
 

@@ -13,30 +13,30 @@ from __future__ import annotations
 from collections.abc import Sequence
 from math import inf
 
-from chaosblink.judgement.checkers import checker, durability, service, transfers
-from chaosblink.judgement.checkers.finding import Finding, milliseconds
-from chaosblink.judgement.checkers.readiness import vanished
+from chaosblink.judgement.checkers import durability, get_checker, server_copies, service, transfers
+from chaosblink.judgement.checkers.finding import Finding, ns_to_ms
+from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.files import EXPERIMENT, read_object
 from chaosblink.recording.verdicts import Harm
 
-SPOILT_BY_LOSS = (transfers.check, transfers.reads_in_order)
+CHECKERS_BROKEN_BY_LOSS = (transfers.check, transfers.reads_in_order)
 """The checkers that object whenever writes are lost. With `may_lose`, their promises are not made."""
 
 
 def measure(recorded: Round, promise: Promise, finding: Finding) -> Harm | None:
     """Return the harm of a finding; None if there is none, or if the finding's own figure measures it."""
-    its_checker = checker(promise.checker)
+    its_checker = get_checker(promise.checker)
     if finding.verdict not in ("fail", "not timed") or recorded.t0 is None:
         return None
     if its_checker in (durability.check, durability.bounded_loss):
-        return _loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
-    if its_checker in SPOILT_BY_LOSS:
-        return Harm(ms=_loss(recorded, stores="under-fault", copies={}).ms)
+        return _harm_of_loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
+    if its_checker in CHECKERS_BROKEN_BY_LOSS:
+        return Harm(ms=_harm_of_loss(recorded, stores="under-fault", copies={}).ms)
     if its_checker is service.normal_service:
-        return Harm(ms=_latency(recorded))
+        return Harm(ms=_worst_final_latency_ms(recorded))
     return None
 
 
@@ -54,13 +54,16 @@ def worst(harms: Sequence[Harm | None]) -> Harm | None:
     )
 
 
-def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
+def _harm_of_loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
     """Return how far from the fault the writes to these stores were lost.
 
     `stores` is a name, or `under-fault`. `copies` maps a component to the number of servers that hold its data.
     """
-    damaged = [copy for copy in durability.copies_of(recorded, recorded.stores(stores)) if copy.lost]
-    if any(durability.is_total_loss(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
+    damaged = [copy for copy in server_copies.server_copies_of(recorded, recorded.stores(stores)) if copy.lost]
+    if any(
+        server_copies.is_total_loss(recorded, copy) or copy.store in stores_that_lost_most_data(recorded)
+        for copy in damaged
+    ):
         return Harm(total_loss=True)
     # With an infinite bound, the checker only measures. It still does not pass if the distance would mislead.
     distance = durability.bounded_loss(recorded, inf, stores, copies, side="around")
@@ -73,24 +76,26 @@ def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
     # After a kill in one of the default experiments, `may_lose` accepts only what was acknowledged before it.
     if is_default_kill and durability.bounded_loss(recorded, inf, stores, copies, side="before").verdict != "pass":
         return Harm(distance.measured, may_lose="")
-    store_under_fault = recorded.led
+    store_under_fault = recorded.led_component
     return Harm(distance.measured, may_lose=store_under_fault)
 
 
-def _latency(recorded: Round) -> float | None:
+def _worst_final_latency_ms(recorded: Round) -> float | None:
     """Return the highest 90th percentile (ms) of the clients that stayed slow; None if errors broke the promise."""
     ignoring_latency = service.normal_service(recorded, 0, margin=inf)
     if ignoring_latency.verdict != "pass":
         return None
     clients = recorded.clients.values()
-    fault_began_at = service.fault_begun(recorded)
-    all_recovered_at = service.calm_since(clients, fault_over=max(recorded.hit_at, recorded.reverted or 0))
-    slow_clients = [client for client in clients if service.abnormal(client, fault_began_at, all_recovered_at)]
+    fault_began_at = service.injection_start(recorded)
+    all_recovered_at = service.time_all_recovered(clients, fault_over=max(recorded.fault_at, recorded.reverted_at or 0))
+    slow_clients = [
+        client for client in clients if service.degradation_at_end(client, fault_began_at, all_recovered_at)
+    ]
     percentiles = []
     for client in slow_clients:
         window_start = last_window(client.operations)[0].start
         for operations in client.by_request().values():
             latest = service.latest_operations(operations, window_start, all_recovered_at)
             if latencies := sorted(op.end - op.start for op in latest):
-                percentiles.append(milliseconds(service.quantile(latencies, 0.9)))
+                percentiles.append(ns_to_ms(service.quantile(latencies, 0.9)))
     return max(percentiles, default=None)

@@ -25,23 +25,24 @@ from chaosblink.judgement import (
     own_trouble,
     speed_before_fault,
 )
-from chaosblink.judgement.allowance import only_late
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.allowance import kept_with_unlimited_time
+from chaosblink.judgement.blind_spots import describe_blind_spot
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failover import unreplaced_ms
+from chaosblink.judgement.checkers.failover import fault_ms_without_successor
 from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
-from chaosblink.judgement.checkers.outage import configured_ms
+from chaosblink.judgement.checkers.outage import configured_outage_ms
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.sent_load import shortfall
+from chaosblink.judgement.checkers.sent_load import describe_load_shortfall
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.verdicts import WORST_FIRST
 
-Allowed = Mapping[str, float]
+SettingsLimits = Mapping[str, float]
 """The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
 
 
 @dataclass(frozen=True, slots=True)
-class Checked:
+class JudgedRound:
     """The findings of one round. Its recordings are dropped to save memory."""
 
     outline: Round
@@ -52,23 +53,23 @@ class Checked:
     """The harm of each promise that was not kept."""
 
 
-def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> Checked:
+def judge_round(recorded: Round, promises: Sequence[Promise], allowed: SettingsLimits) -> JudgedRound:
     """Judge one round by each of these promises."""
     findings: dict[str, Finding] = {}
     blind_spots: dict[str, str] = {}
-    too_little_load = missing_load(recorded)
+    too_little_load = load_shortfall_if_readable(recorded)
     trouble = recorded.settings.get("own_trouble")  # one of our recorders died, or our disk was full
     for promise in promises:
-        bounded = replace(promise, bound=_bound(recorded, promise))
+        bounded = replace(promise, bound=_effective_bound(recorded, promise))
         check = partial(judge_promise, promise=bounded, allowed=allowed)
         if not trouble:
             finding = check(recorded)
-            blind_spot = not_timed.blind_spot(recorded, bounded, finding)
+            blind_spot = describe_blind_spot(recorded, bounded, finding)
             if not blind_spot and too_little_load and _rests_on_load(promise, finding):
                 blind_spot = too_little_load
             if blind_spot:
                 blind_spots[promise.id] = blind_spot
-        elif failure := own_trouble.proven(recorded, trouble, checker(promise.checker), check):
+        elif failure := own_trouble.proven_failure(recorded, trouble, get_checker(promise.checker), check):
             finding = failure
         else:
             finding = unknown(trouble["why"])
@@ -77,13 +78,13 @@ def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) 
 
     not_kept = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
     harms = {each.id: harm.measure(recorded, each, findings[each.id]) for each in not_kept}
-    return Checked(recorded.outline(), findings, blind_spots, harms)
+    return JudgedRound(recorded.outline(), findings, blind_spots, harms)
 
 
-def missing_load(recorded: Round) -> str:
+def load_shortfall_if_readable(recorded: Round) -> str:
     """Say how much of its load Locust sent, if that was too little; otherwise return nothing."""
     try:
-        return shortfall(recorded)
+        return describe_load_shortfall(recorded)
     except (AttributeError, KeyError, TypeError, ValueError):  # the checkers report a file in an unexpected format
         return ""
 
@@ -91,11 +92,11 @@ def missing_load(recorded: Round) -> str:
 def _rests_on_load(promise: Promise, finding: Finding) -> bool:
     """Return whether a finding is a good time under too little load, or the objection to that load."""
     if finding.verdict == "pass":
-        return checker(promise.checker).TIMING
+        return get_checker(promise.checker).TIMING
     return [fact.what for fact in finding.facts] == [What.TOO_LITTLE_LOAD]
 
 
-def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+def judge_promise(recorded: Round, promise: Promise, allowed: SettingsLimits) -> Finding:
     """Apply a promise's checker to a round, and then the rules that may excuse a failure."""
 
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
@@ -104,29 +105,29 @@ def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Findin
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
     finding = check(recorded)
-    if unseen := out_of_sight.reconsidered(recorded, promise, finding):
+    if unseen := out_of_sight.finding_if_out_of_sight(recorded, promise, finding):
         return unseen
-    if refused := client_errors.refusal(recorded, finding, check):
+    if refused := client_errors.excuse_refused_requests(recorded, finding, check):
         return refused
 
-    its_checker = checker(promise.checker)
+    its_checker = get_checker(promise.checker)
     # A checker that compares experiments allows for a slow machine itself.
     is_late = finding.verdict == "fail" and its_checker.TIMING and its_checker.kind is not Kind.COMPARISON
     if is_late:
-        finding = replace(finding, only_late=only_late(recorded, promise, check))
-        if why := _why_late_anywhere(recorded, promise, finding, allowed):
+        finding = replace(finding, only_late=kept_with_unlimited_time(recorded, promise, check))
+        if why := _why_late_on_any_machine(recorded, promise, finding, allowed):
             return finding.plus(why)
 
     if not recorded.rules.slow_stretches:  # older releases measured the machine's speed only before the fault
-        return speed_before_fault.reconsidered(recorded, promise, finding, check) if is_late else finding
-    finding = not_timed.reconsidered(recorded, promise, finding, check)
-    return failed_baseline.reconsidered(recorded, its_checker.kind, finding, check)
+        return speed_before_fault.excuse_slow_machine(recorded, promise, finding, check) if is_late else finding
+    finding = not_timed.excuse_slow_machine(recorded, promise, finding, check)
+    return failed_baseline.excuse_earlier_failures(recorded, its_checker.kind, finding, check)
 
 
 def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Finding:
     """Return the finding of a promise's checker; unknown if the checker, which may be a plug-in's, misbehaves."""
     try:
-        finding = checker(promise.checker).check(recorded, bound, **promise.arguments)
+        finding = get_checker(promise.checker).check(recorded, bound, **promise.arguments)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         # One file in an unexpected format must not stop the judgement of the others.
         return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
@@ -140,19 +141,23 @@ def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Fin
     return replace(finding, measured=None).plus(why) if finding.verdict == "fail" else unknown(why)
 
 
-def _bound(recorded: Round, promise: Promise) -> float | None:
+def _effective_bound(recorded: Round, promise: Promise) -> float | None:
     """Return a promise's bound. A promise about time that states none gets the one that the live settings allow."""
-    return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
+    return (
+        configured_outage_ms(recorded)
+        if promise.bound is None and get_checker(promise.checker).TIMING
+        else promise.bound
+    )
 
 
-def _why_late_anywhere(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Fact | str:
+def _why_late_on_any_machine(recorded: Round, promise: Promise, late: Finding, allowed: SettingsLimits) -> Fact | str:
     """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
     # 1. The servers' live settings allow a longer outage than they may.
-    configured = configured_ms(recorded)
+    configured = configured_outage_ms(recorded)
     if (configured or 0) > allowed.get(recorded.component, inf):
         return Fact(What.SETTINGS_ALLOW, ms=configured)
     bound = promise.bound
-    if not bound or late.measured is None or checker(promise.checker).kind is not Kind.OUTAGE:
+    if not bound or late.measured is None or get_checker(promise.checker).kind is not Kind.OUTAGE:
         return ""
     # 2. The failure detector alone takes as long as the bound.
     detection_ms = recorded.settings.get("detects_in_ms", 0)
@@ -164,6 +169,6 @@ def _why_late_anywhere(recorded: Round, promise: Promise, late: Finding, allowed
         if bound <= timeout["least_ms"] <= late.measured:
             return Fact(What.FIXED_WAIT, ms=timeout["least_ms"], detail="failover")
     # 4. There was no failover, and the fault itself lasted as long as the bound.
-    if bound <= unreplaced_ms(recorded) <= late.measured:
+    if bound <= fault_ms_without_successor(recorded) <= late.measured:
         return "no other server led before the experiment ended the fault"
     return ""

@@ -11,35 +11,35 @@ from __future__ import annotations
 from dataclasses import replace
 
 from chaosblink.history import store_of
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
 
-_NEED_SERVERS = ("redundancy", "rules_still_hold")
-_NEED_CLIENTS = ("normal_service", "recording", "total_outage")
+_CHECKERS_NEEDING_ALL_SERVERS = ("redundancy", "rules_still_hold")
+_CHECKERS_NEEDING_ALL_CLIENTS = ("normal_service", "recording", "total_outage")
 """The checkers about the whole platform: those that need every server, and those that need every client."""
 
 
-def reconsidered(recorded: Round, promise: Promise, finding: Finding) -> Finding | None:
+def finding_if_out_of_sight(recorded: Round, promise: Promise, finding: Finding) -> Finding | None:
     """Return the finding that replaces this one; None if it stands."""
     unseen = recorded.settings.get("unseen")
     if not unseen or promise.checker == "not_run":
         return None
-    its_checker = checker(promise.checker)
+    its_checker = get_checker(promise.checker)
     is_broken = finding.verdict == "fail"
     locked_out = {component: entry["why"] for component, entry in unseen.items() if "errors" in entry}
 
     # 1. The promise needs every server. A failure stands, unless it is only a late time.
-    if promise.checker in _NEED_SERVERS:
+    if promise.checker in _CHECKERS_NEEDING_ALL_SERVERS:
         is_only_late = its_checker.TIMING and finding.measured is not None
         if is_broken and not is_only_late:
             return None
         return unknown("; ".join(entry["why"] for entry in unseen.values()))
 
     # 2. The promise needs every client. A late time stands, and so does a failure that the other clients show too.
-    if promise.checker in _NEED_CLIENTS and locked_out:
+    if promise.checker in _CHECKERS_NEEDING_ALL_CLIENTS and locked_out:
         if is_broken and (its_checker.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
             return None
         return unknown("; ".join(locked_out.values()))
@@ -73,4 +73,4 @@ def _judged_without(recorded: Round, components: list[str], promise: Promise) ->
         operations=[op for op in recorded.operations if stays(op.path)],
         applications=[op for op in recorded.applications if stays(op.path)],
     )
-    return checker(promise.checker).check(rest, promise.bound, **promise.arguments)
+    return get_checker(promise.checker).check(rest, promise.bound, **promise.arguments)

@@ -1,8 +1,8 @@
 """Judges a round whose recording our own trouble has spoilt. It keeps no promise, and breaks one only with proof.
 
 Own trouble means that one of our recording processes died, or that our disk was full. Some files then lack their last
-lines. `Trouble` says `since` when (ns), and which files are `damaged`. A promise is a release gate, which a `Checker`
-judges from the files that it NEEDS.
+lines. `RecordingTrouble` says `since` when (ns), and which files are `damaged`. A promise is a release gate, which a
+`Checker` judges from the files that it NEEDS.
 """
 
 from __future__ import annotations
@@ -13,20 +13,22 @@ from dataclasses import replace
 from chaosblink.judgement.checkers.finding import Checker, Finding, Kind
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import HISTORY
-from chaosblink.recording.round_facts import Trouble
+from chaosblink.recording.round_facts import RecordingTrouble
 
 _UNFLUSHED_NS = 1_500_000_000
 """A recorder that dies takes up to 1.5 s of its latest lines with it."""
 
 
-def proven(recorded: Round, trouble: Trouble, checker: Checker, check: Callable[[Round], Finding]) -> Finding | None:
+def proven_failure(
+    recorded: Round, trouble: RecordingTrouble, checker: Checker, check: Callable[[Round], Finding]
+) -> Finding | None:
     """Return the failure that the intact evidence proves; None if there is none. `check` applies the checker."""
     if _has_its_evidence(checker, trouble):
         finding = check(recorded)
     elif checker.wrong_data == "two leaders":  # what was seen before the trouble is proof enough
-        finding = check(_before(recorded, trouble))
+        finding = check(_part_before_trouble(recorded, trouble))
     elif checker.kind is Kind.OUTAGE:
-        finding = check(_before(recorded, trouble))
+        finding = check(_part_before_trouble(recorded, trouble))
         if finding.measured is None:  # service may have returned unseen
             return None
     else:
@@ -34,7 +36,7 @@ def proven(recorded: Round, trouble: Trouble, checker: Checker, check: Callable[
     return finding if finding.verdict == "fail" else None
 
 
-def _has_its_evidence(checker: Checker, trouble: Trouble) -> bool:
+def _has_its_evidence(checker: Checker, trouble: RecordingTrouble) -> bool:
     """Return whether missing lines cannot make a checker fail."""
     if checker.is_about_loss:  # missing lines hide acknowledged writes, but invent none
         return True
@@ -44,7 +46,7 @@ def _has_its_evidence(checker: Checker, trouble: Trouble) -> bool:
     return set(checker.NEEDS).isdisjoint(trouble["damaged"])
 
 
-def _before(recorded: Round, trouble: Trouble) -> Round:
+def _part_before_trouble(recorded: Round, trouble: RecordingTrouble) -> Round:
     """Return the part of a round that all recorders have stored."""
     end = trouble["since"] - _UNFLUSHED_NS
     return replace(

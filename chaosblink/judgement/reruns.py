@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Collection
 from pathlib import Path
 
-from chaosblink.judgement import promises, unbegun
-from chaosblink.judgement.checkers import checker, readiness
-from chaosblink.judgement.not_timed import about_data
+from chaosblink.judgement import run_promises, unbegun
+from chaosblink.judgement.checkers import get_checker, readiness
+from chaosblink.judgement.data_damage import finds_data_damage
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.recording.recorded_run import is_strict
-from chaosblink.recording.verdicts import FAIL, NOT_TIMED, TESTS, UNKNOWN, Measured, Verdict
+from chaosblink.recording.verdicts import FAIL, NOT_TIMED, OWN_TESTS_LABEL, UNKNOWN, Measured, Verdict
 
-AGAIN = "-again"
+SECOND_RUN_SUFFIX = "-again"
 """The suffix of the folder for the second run that `--confirm` starts."""
 
 
-def to_repeat(
+def experiments_to_repeat(
     run: Path, slow_machine: bool = False, known: Collection[str] = (), compared: bool = False
 ) -> tuple[str, ...]:
     """Return the experiments of a judged run that broke a promise and must run again.
@@ -32,16 +32,20 @@ def to_repeat(
     judged. In a strict run, and in one that is `compared` with a named baseline, a time that is late or not
     timed is final too.
     """
-    promised = promises.of_run(run)
+    promised = run_promises.promises_in_force(run)
     checkers = {promise.id: promise.checker for promise in promised}
     verdicts = [each for each in read_verdicts(run) if each.key not in known]
     missed = [each for each in verdicts if each.verdict in (FAIL, NOT_TIMED)]
     has_late_time = any(_measures_time(checkers.get(each.promise)) for each in missed)
     if has_late_time and (compared or is_strict(run)):
         return ()
-    failures = [each for each in verdicts if each.verdict in (FAIL, UNKNOWN) and each.component != TESTS]
+    failures = [each for each in verdicts if each.verdict in (FAIL, UNKNOWN) and each.component != OWN_TESTS_LABEL]
     if slow_machine:
-        failures = [each for each in failures if not is_late(each.verdict, each.measured, checkers.get(each.promise))]
+        failures = [
+            each
+            for each in failures
+            if not failed_only_on_time(each.verdict, each.measured, checkers.get(each.promise))
+        ]
     if not all(_may_be_repeated(each, checkers.get(each.promise)) for each in failures):
         return ()
 
@@ -55,7 +59,7 @@ def to_repeat(
 
 def _may_be_repeated(failure: Verdict, checked_by: str | None) -> bool:
     """Return whether a second run may overturn this verdict. `checked_by` is the name of its checker."""
-    if failure.promise == unbegun.EVERY_ROUND:  # the platform was not ready for some of the planned faults
+    if failure.promise == unbegun.EVERY_ROUND_ID:  # the platform was not ready for some of the planned faults
         return True
     if checked_by is None:  # it is about a conformance test, or about the run itself
         return False
@@ -68,18 +72,18 @@ def _is_final(name: str) -> bool:
     Lost or wrong data is. So is a conformance rule that the fault has broken: in a second run, it would already be
     broken before the fault, and would not count.
     """
-    return about_data(name) or name == readiness.CHECKER
+    return finds_data_damage(name) or name == readiness.RULES_CHECKER
 
 
 def _measures_time(name: str | None) -> bool:
-    return name is not None and checker(name).TIMING
+    return name is not None and get_checker(name).TIMING
 
 
-def is_late(verdict: str, measured: Measured, checked_by: str | None) -> bool:
+def failed_only_on_time(verdict: str, measured: Measured, checked_by: str | None) -> bool:
     """Return whether a verdict failed only on time. Every round must have a figure, which shows that it recovered."""
     return verdict == "fail" and measured.is_complete and _measures_time(checked_by) and measured.only_late
 
 
-def second(first: Path) -> Path:
+def second_run_folder(first: Path) -> Path:
     """Return the folder of the run that repeats this one."""
-    return first.with_name(f"{first.name}{AGAIN}")
+    return first.with_name(f"{first.name}{SECOND_RUN_SUFFIX}")

@@ -13,23 +13,23 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.history import Operation
-from chaosblink.judgement.allowance import Check
+from chaosblink.judgement.allowance import Recheck
 from chaosblink.judgement.checkers import machine
-from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, milliseconds
+from chaosblink.judgement.checkers.finding import Finding, ns_to_ms
+from chaosblink.judgement.checkers.late_clients import client_stalls
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import Span, covered, joined
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.clients import TOO_SLOW, Client
 
-MOST = 3.0
+MAX_FACTOR = 3.0
 """However slow a machine is, it extends a bound to at most this multiple."""
 
 
-def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check) -> Finding:
+def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, check: Recheck) -> Finding:
     """Return a late finding as not timed if the machine explains it, and otherwise as a failure."""
-    factor, machine_load = allowance(recorded)
+    factor, machine_load = machine_factor(recorded)
     bound = promise.bound
     if bound is None or late.measured is None:  # without a figure, service never returned
         return late
@@ -44,7 +44,7 @@ def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check)
         with_allowance = check(recorded, extended_bound)
         explained = f"up to {extended_bound:.0f} {promise.unit}"
     else:  # a bound of 0 counts failed operations, so we extend each operation's time limit instead
-        with_allowance = check(without_slow(recorded, factor), 0)
+        with_allowance = check(with_slowdown_excused(recorded, factor), 0)
         explained = "one moment of missed deadlines"
     if with_allowance.verdict != "pass":
         return late.plus(Fact(What.NO_EXCUSE, detail=reasons))
@@ -52,20 +52,22 @@ def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check)
     return not_timed.plus(f"{reasons}, which explains {explained}")
 
 
-def allowance(recorded: Round) -> tuple[float, str]:
+def machine_factor(recorded: Round) -> tuple[float, str]:
     """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
-    load = machine.measured(recorded)
+    load = machine.machine_state(recorded)
     return (_factor(load), str(load)) if load else (1.0, "")
 
 
-def without_slow(recorded: Round, factor: float) -> Round:
+def with_slowdown_excused(recorded: Round, factor: float) -> Round:
     """Return the round with the operations excused that timed out during one brief slowdown of the machine."""
-    stalled = stalls(recorded)
-    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, factor, stalled)]
+    stalled = client_stalls(recorded)
+    excused = [
+        op.id for client in recorded.clients.values() for op in _operations_slowed_by_machine(client, factor, stalled)
+    ]
     return replace(recorded, excused=frozenset(excused))
 
 
-def _slowed(client: Client, factor: float, stalled: list[Span]) -> list[Operation]:
+def _operations_slowed_by_machine(client: Client, factor: float, stalled: list[Span]) -> list[Operation]:
     """Return the late operations of a client that the machine explains.
 
     None is excused if together they took longer than the limit times `factor`, not counting stalls. Otherwise an
@@ -74,23 +76,27 @@ def _slowed(client: Client, factor: float, stalled: list[Span]) -> list[Operatio
     """
     limit_ns = client.limit_ms * 1e6
     late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
-    late_spans = joined((op.start, op.end) for op in late)
-    late_ns = sum(end - start - covered(stalled, start, end) for start, end in late_spans)
+    late_spans = merge_spans((op.start, op.end) for op in late)
+    late_ns = sum(end - start - ns_covered_by(stalled, start, end) for start, end in late_spans)
     if not late or late_ns > limit_ns * factor:
         return []
     answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
-    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit_ns / factor)
-    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit_ns / 2]
+    slow = merge_spans((op.start, op.end) for op in answered if op.end - op.start >= limit_ns / factor)
+    return [
+        op
+        for op in late
+        if ns_covered_by(slow, op.start, op.end) or ns_covered_by(stalled, op.start, op.end) >= limit_ns / 2
+    ]
 
 
 def stalled_ms(recorded: Round, outage_ms: float) -> float:
     """Return how long our own clients stalled during an outage that began at t0 and lasted `outage_ms`."""
-    t0 = recorded.hit_at
-    return milliseconds(covered(stalls(recorded), t0, t0 + outage_ms * 1e6))
+    t0 = recorded.fault_at
+    return ns_to_ms(ns_covered_by(client_stalls(recorded), t0, t0 + outage_ms * 1e6))
 
 
-def _factor(load: machine.Machine) -> float:
-    """Return the factor by which the machine extends promised times, 1 to MOST."""
+def _factor(load: machine.MachineState) -> float:
+    """Return the factor by which the machine extends promised times, 1 to MAX_FACTOR."""
     times_slower_than_reference = max(1.0, load.pace or 1.0)
-    cpu_left_by_other_programs = max(1 - load.others, 1 / MOST)
-    return min(MOST, times_slower_than_reference / cpu_left_by_other_programs)
+    cpu_left_by_other_programs = max(1 - load.others, 1 / MAX_FACTOR)
+    return min(MAX_FACTOR, times_slower_than_reference / cpu_left_by_other_programs)

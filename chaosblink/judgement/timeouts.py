@@ -14,34 +14,39 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.history import Operation, store_of
-from chaosblink.judgement.checkers.coverage import stalls
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.late_clients import client_stalls
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, covered, joined
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
+from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 
-PROMPT_MS = 1000.0
+MAX_PROMPT_ERROR_MS = 1000.0
 """An error is prompt if it comes sooner than this, and within half of its path's limit."""
-TIMEOUTS_NS = 10_000_000_000
+MAX_EXCUSED_NS = 10_000_000_000
 """Where no operation may fail, a slow machine excuses a client's timeouts if together they last at most this long."""
 
 
-def excused(recorded: Round, slow: list[Span], most_ns: float = TIMEOUTS_NS, except_outage: bool = False) -> Round:
+def with_timeouts_excused(
+    recorded: Round, slow: list[Span], most_ns: float = MAX_EXCUSED_NS, except_outage: bool = False
+) -> Round:
     """Excuse the timeouts while the machine was `slow` or our clients stood still, up to `most_ns` for each client.
 
     With `except_outage`, operations between t0 and the client's recovery stay bad.
     """
-    stalled = stalls(recorded)
+    stalled = client_stalls(recorded)
     timeouts: list[Operation] = []
     prompt_errors: list[Operation] = []
     for client in recorded.clients.values():
         half_limit_ns = client.limit_ms * 1e6 / 2
         bad = [op for op in client.operations if op.outcome != "ok"]
-        explained = [op for op in bad if _touches(slow, op) or covered(stalled, op.start, op.end) >= half_limit_ns]
-        if except_outage and (recovered_at := outage_of(client, recorded.hit_at).failures.recovered_at):
-            explained = [op for op in explained if op.end < recorded.hit_at or op.start > recovered_at]
-        total_ns = sum(end - start for start, end in joined((op.start, op.end) for op in explained))
+        explained = [
+            op for op in bad if _touches(slow, op) or ns_covered_by(stalled, op.start, op.end) >= half_limit_ns
+        ]
+        if except_outage and (recovered_at := outage_of(client, recorded.fault_at).failures.recovered_at):
+            explained = [op for op in explained if op.end < recorded.fault_at or op.start > recovered_at]
+        total_ns = sum(end - start for start, end in merge_spans((op.start, op.end) for op in explained))
         if total_ns <= most_ns:
-            prompt_ns = min(PROMPT_MS * 1e6, half_limit_ns)
+            prompt_ns = min(MAX_PROMPT_ERROR_MS * 1e6, half_limit_ns)
             timeouts += [op for op in explained if op.end - op.start >= prompt_ns]
             prompt_errors += [op for op in explained if op.end - op.start < prompt_ns]
     side_effects = _close_to_timeouts(recorded, timeouts, prompt_errors)
@@ -50,12 +55,12 @@ def excused(recorded: Round, slow: list[Span], most_ns: float = TIMEOUTS_NS, exc
 
 def _touches(spans: list[Span], op: Operation) -> bool:
     """Return whether an operation overlaps any of the spans, even if it took no time."""
-    return covered(spans, op.start, op.end + 1) > 0
+    return ns_covered_by(spans, op.start, op.end + 1) > 0
 
 
-def all_excused(recorded: Round) -> Round:
+def with_all_timeouts_excused(recorded: Round) -> Round:
     """Excuse every timeout, whatever the machine did."""
-    return excused(recorded, [(0, sys.maxsize)], most_ns=inf)
+    return with_timeouts_excused(recorded, [(0, sys.maxsize)], most_ns=inf)
 
 
 def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[Operation]) -> list[Operation]:
@@ -63,7 +68,7 @@ def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[
 
     The clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
     """
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     # For each client of the store under fault, when its wait for the failover ended.
     served_again_at = {
         path: next((op.start for op in client.operations if op.outcome == "ok" and op.start > t0), inf)
@@ -74,8 +79,10 @@ def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[
     def waited_for_failover(op: Operation) -> bool:
         return op.path in served_again_at and op.end > t0 and op.start < served_again_at[op.path]
 
-    around_any_timeout = joined((op.start, op.end + SHORTEST_NS) for op in timeouts)
-    around_other_timeouts = joined((op.start, op.end + SHORTEST_NS) for op in timeouts if not waited_for_failover(op))
+    around_any_timeout = merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in timeouts)
+    around_other_timeouts = merge_spans(
+        (op.start, op.end + MIN_WINDOW_NS) for op in timeouts if not waited_for_failover(op)
+    )
 
     def is_excused(op: Operation) -> bool:
         uses_store_under_fault = op.path in served_again_at

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 
 from chaosblink.judgement.checkers.rounds import Round
 
-EVERY_ROUND = "every-round-is-run"
-SENTENCE = "Every planned round is run"
+EVERY_ROUND_ID = "every-round-is-run"
+EVERY_ROUND_SENTENCE = "Every planned round is run"
 """The id and sentence of the unknown verdict that replaces these rounds, so that the run still fails."""
 
 

@@ -24,7 +24,7 @@ from chaosblink.components.other_servers import SERVERS_KEY, is_other_server
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.round_timeline import TO_USER, add_event
 from chaosblink.instances import Instance, PlatformError, Services, one_line
-from chaosblink.judgement.checkers.maintenance import OUTPUT, changes
+from chaosblink.judgement.checkers.maintenance import OUTPUT_PREFIX, server_changes
 from chaosblink.maintenance import mailbox, output, unseen_stores
 from chaosblink.platforms import Target, in_cluster, logs, open_target
 from chaosblink.platforms.file import rotation
@@ -77,7 +77,7 @@ def watch(longest_s: float, redundant_within: float) -> None:
         after = _snapshot_servers(target)
         add_event(MAINTENANCE, {"after": after})
     # Only now do we know the victims: the servers that have changed. Their keys are COMPONENT/NAME.
-    victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
+    victims = list(dict.fromkeys(key.partition("/")[2] for key in server_changes(before, after)))
     add_event("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
 
 
@@ -189,7 +189,7 @@ class _MailboxListener:
                 self._offset = sent_at - message["at"]
             at = min(now, message["at"] + self._offset)
             if key == "line":
-                add_event("mark", {"text": OUTPUT + text[:MAX_LINE_CHARS]}, at)
+                add_event("mark", {"text": OUTPUT_PREFIX + text[:MAX_LINE_CHARS]}, at)
             else:
                 add_event(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
             self._ended |= key == "ends"

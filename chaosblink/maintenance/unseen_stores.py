@@ -30,7 +30,7 @@ from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file.place_keys import UNLISTED
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.recording.round_facts import Unseen
+from chaosblink.recording.round_facts import UnseenStore
 from chaosblink.waiting import Timeout, until
 
 _OTHER_CA = re.compile("certificate verify failed(?!.*(expired|mismatch|not yet valid))")
@@ -39,9 +39,9 @@ _NEW_SECRET_WITHIN_S = 5.0
 """Seconds for which a refusal must last, because an agent may be about to replace the secret's file."""
 
 
-def find_unseen_stores(target: Target) -> dict[str, Unseen]:
+def find_unseen_stores(target: Target) -> dict[str, UnseenStore]:
     """Return the record of each unseen store, by its component."""
-    by_store: dict[str, Unseen] = {}
+    by_store: dict[str, UnseenStore] = {}
 
     def admitted() -> bool:
         nonlocal by_store
@@ -58,7 +58,7 @@ def find_unseen_stores(target: Target) -> dict[str, Unseen]:
     return by_store
 
 
-def _why_unseen(target: FileTarget, store: Store) -> Unseen | None:
+def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
     """Return why a store is unseen; None if the platform file still fits it."""
     errors = ""
     try:
@@ -85,7 +85,7 @@ def _why_unseen(target: FileTarget, store: Store) -> Unseen | None:
     return None
 
 
-def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
+def _lockout_record(target: Target, store: Store, errors: str) -> UnseenStore | None:
     """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
     wrong_password = [
         pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT_REMEDY
@@ -106,7 +106,7 @@ def _lockout_record(target: Target, store: Store, errors: str) -> Unseen | None:
     return None
 
 
-def _replacement_record(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> Unseen | None:
+def _replacement_record(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> UnseenStore | None:
     """Return a record if the maintenance has replaced the servers that are out of service with unlisted ones."""
     if in_cluster(target):  # there, the file selects pods by their labels, and so finds new ones
         return None
@@ -147,7 +147,7 @@ def unlisted_member_warnings(target: Target, unseen: Collection[str]) -> Iterato
             yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 
 
-def servers_to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instance]:
+def servers_to_read(listed: list[Instance], unseen: Mapping[str, UnseenStore]) -> list[Instance]:
     """Return the servers that must have the writes: for a store that has moved, only its new leader."""
     moved = {name: Instance(**each["moved_to"]) for name, each in unseen.items() if "moved_to" in each}
     retired = {name for each in unseen.values() for name in each.get("retired", ())}
@@ -155,7 +155,9 @@ def servers_to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> lis
     return [*remaining, *moved.values()]
 
 
-def incomplete_if_inconclusive(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
+def incomplete_if_inconclusive(
+    read: FinalRead, unseen: Mapping[str, UnseenStore], earlier: list[Operation]
+) -> FinalRead:
     """Mark the final read of an unseen store as incomplete, if a write that is missing from it would prove no loss.
 
     `earlier` are the writes from before the maintenance.

@@ -17,7 +17,7 @@ import click
 from chaosblink.instances import PlatformError
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording.files import RUN, read_object
-from chaosblink.recording.snapshot import Snapshot, started
+from chaosblink.recording.snapshot import Snapshot, epoch_seconds
 from chaosblink.signoff import signature
 
 
@@ -25,7 +25,7 @@ def may_be_baseline(signed: Path | None, *, passed: bool) -> bool:
     """Apply the rule to a run or a night. `signed` is the folder with its signature, if it has one."""
     if not signed:
         return passed
-    if not signature.verified(signed).decision.accepted:
+    if not signature.verified_statement(signed).decision.accepted:
         return False
     return passed or not signature.why_untrusted(signed)
 
@@ -37,8 +37,8 @@ def runs_before(folder: Path, own: Snapshot) -> list[Path]:
         for run in folder.resolve().parent.iterdir():
             facts = read_object(run / RUN, {})
             if facts.get("target") == own.target:
-                starts[run] = started(str(facts.get("wall")))
-    earlier = [run for run in starts if starts[run] < started(own.wall)]
+                starts[run] = epoch_seconds(str(facts.get("wall")))
+    earlier = [run for run in starts if starts[run] < epoch_seconds(own.wall)]
     return sorted(earlier, key=lambda run: starts[run], reverse=True)
 
 

@@ -4,7 +4,8 @@ A shard is a run of some of the experiments, such as one job of a CI pipeline. A
 thing by the same promises, and no two may have run the same experiment. Their own folders are not changed.
 
 A promise is a bound that the platform must keep, and a round is one repetition of an experiment. A run's `facts` are
-its run.json, and its `plan` lists its rounds. Conformance tests inject no fault, and count as the experiment SUITES.
+its run.json, and its `plan` lists its rounds. Conformance tests inject no fault, and count as the experiment
+CONFORMANCE_LABEL.
 """
 
 from __future__ import annotations
@@ -21,15 +22,16 @@ from typing import Any, cast
 
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import promises
-from chaosblink.judgement.verdicts import check_whole
+from chaosblink.judgement import promises, run_promises
+from chaosblink.judgement.verdicts import raise_if_evidence_lost
 from chaosblink.recording import circumstances, inventory, own_tests, plan_facts, run_facts, stored_promises
 from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PLAN, PROMISES, TIMELINE, VERDICTS
 from chaosblink.recording.plan_facts import PlanFacts
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.run_facts import SHARDS, RunFacts
-from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, started
-from chaosblink.recording.verdicts import SUITES, concatenate, keys_in, merge_tests
+from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, epoch_seconds
+from chaosblink.recording.verdict_files import concatenate, keys_in, merge_tests
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL
 from chaosblink.recording.waivers import KnownFailure
 from chaosblink.report.conditions import left_behind, pairs, warnings
 from chaosblink.system import text_files
@@ -56,7 +58,7 @@ class Shard:
 
 def read_shards(folders: Sequence[Path]) -> list[Shard]:
     """Return the runs in the order in which they began; PlatformError unless they belong together."""
-    shards = sorted(map(_read, folders), key=lambda shard: started(str(shard.run.facts.get("wall"))))
+    shards = sorted(map(_read, folders), key=lambda shard: epoch_seconds(str(shard.run.facts.get("wall"))))
     seen: dict[str, Shard] = {}
     for number, shard in enumerate(shards):
         for other in shards[:number]:
@@ -78,7 +80,7 @@ def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
         may_skip_experiments = options.get("if_possible") or run.plan.get("stopped")
         if may_skip_experiments:
             accounted_for |= {each.name for each in run.experiments}
-    accounted_for |= {SUITES for shard in shards if shard.conformance}
+    accounted_for |= {CONFORMANCE_LABEL for shard in shards if shard.conformance}
     return [name for name in dict.fromkeys(expected) if name not in accounted_for]
 
 
@@ -87,23 +89,25 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     for shard in shards:
         for name in shard.ran:
             _copy(shard.run.folder / name, folder / name)
-    if SUITES in absent or any(shard.conformance for shard in shards):  # several may have run the same suites
+    if CONFORMANCE_LABEL in absent or any(
+        shard.conformance for shard in shards
+    ):  # several may have run the same suites
         merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
     if leftover_test_data := [each for shard in shards for each in left_behind(shard.run)]:
         text_files.write_text(folder / LEFT_BEHIND, json.dumps(leftover_test_data, indent=1) + "\n")
     if (shards[0].run.folder / PROMISES).exists():
-        promises.store(folder, _all_promises(shards))
+        run_promises.store_promises(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         concatenate([shard.run.folder / VERDICTS for shard in shards], into=folder / VERDICTS)
-    if source := stored_promises.asked_from(shards[0].run.folder):  # the file of `report --promises`
+    if source := stored_promises.source_of_asked(shards[0].run.folder):  # the file of `report --promises`
         asked = _all_promises(shards, ASKED_PROMISES)
         stored_promises.write_asked(folder, [*map(asdict, asked)], Path(source))
-    plan_facts.write(folder, _plan(shards, [name for name in absent if name != SUITES]))
+    plan_facts.write(folder, _plan(shards, [name for name in absent if name != CONFORMANCE_LABEL]))
     run_facts.write(folder, cast(RunFacts, _facts(shards)))
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
         own_tests.replace_all(folder, tests)
     _join_circumstances(shards, folder)
-    inventory.replace(folder)
+    inventory.reset_to_present_files(folder)
 
 
 def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
@@ -112,7 +116,7 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
     A known failure that only some shards list covers only their experiments.
     """
     every = [circumstances.read(shard.run.folder) for shard in shards]
-    with circumstances.changed(folder) as joined:
+    with circumstances.editing(folder) as joined:
         for shard, own in zip(shards, every, strict=True):
             name = shard.run.folder.resolve().name
             joined.failures += [replace(each, why=f"{name}: {each.why}") for each in own.failures]
@@ -150,7 +154,7 @@ def _read(folder: Path) -> Shard:
     conformance = [key.partition("/")[2] for key in keys_in(folder / CONFORMANCE)]
     if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
         raise PlatformError(f"{folder} ended before it had a result; {remedy}")
-    check_whole(folder)
+    raise_if_evidence_lost(folder)
     return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
 
 

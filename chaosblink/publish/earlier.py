@@ -24,10 +24,10 @@ from chaosblink.publish import baselines
 from chaosblink.publish.older_outages import measured_like
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances, snapshot
-from chaosblink.recording.circumstances import NOT_WORSE, RunFailure
+from chaosblink.recording.circumstances import NOT_WORSE_ID, RunFailure
 from chaosblink.recording.files import BASELINE, FIGURES, FIRST_FIGURES, RUN, TREND, read_object
 from chaosblink.recording.run_facts import ASKED_FOR, SHARDS
-from chaosblink.recording.snapshot import Snapshot, started
+from chaosblink.recording.snapshot import Snapshot, epoch_seconds
 from chaosblink.recording.verdicts import FAIL, NOT_TIMED
 from chaosblink.report import comparison_answer, comparison_view
 from chaosblink.report.comparison_answer import ComparisonAnswer
@@ -35,10 +35,11 @@ from chaosblink.report.overview.summary import Summary
 from chaosblink.report.wording import WHOLE
 from chaosblink.signoff import gate as signoff_gate
 from chaosblink.signoff import signature, trend
-from chaosblink.signoff.comparison import WORSE, Comparison, compare, good_rounds, rounds_against
+from chaosblink.signoff.comparison import Comparison, compare, recommended_rounds, rounds_needed_against
+from chaosblink.signoff.figure_change import WORSE
 
 _PROMISE = "Nothing is worse than in the baseline"
-_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
+_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE_ID} YYYY-MM-DD REASON`."
 
 
 def comparison_of(folder: Path, own: Snapshot) -> Comparison | None:
@@ -56,7 +57,7 @@ def answer_of(folder: Path, compared: Comparison) -> ComparisonAnswer:
     """
     plain_answer = comparison_answer.answer(compared, partial=_user_chose_experiments(folder))
     for failure in circumstances.read(folder).failures:
-        if failure.id != NOT_WORSE:
+        if failure.id != NOT_WORSE_ID:
             continue
         if failure.verdict == FAIL:
             return ComparisonAnswer(comparison_answer.WORSE, failure.why)
@@ -74,7 +75,7 @@ def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAn
     run_is_broken = WHOLE[summary.verdict] == FAIL
     broken = []
     for failure in summary.broken:
-        is_redundant = failure.promise == NOT_WORSE and (run_is_broken or failure.why == answer.reason)
+        is_redundant = failure.promise == NOT_WORSE_ID and (run_is_broken or failure.why == answer.reason)
         if not is_redundant:
             broken.append(failure)
     changes = [*comparison_view.summary_lines(compared), *comparison_view.notes(compared)]
@@ -110,8 +111,8 @@ class Earlier:
         """Return the rounds that can rule out a slowdown; PlatformError if the baseline has too few for that."""
         if not self.baseline or self.few_rounds:
             return None
-        if not (enough := rounds_against(self.baseline, experiments)):
-            good = good_rounds(self.baseline, experiments)
+        if not (enough := rounds_needed_against(self.baseline, experiments)):
+            good = recommended_rounds(self.baseline, experiments)
             step = f"make one by running the old version with --rounds {good}, or accept that with --few-rounds"
             raise PlatformError(f"the baseline has too few rounds to rule out a slowdown: {step}")
         return enough
@@ -135,7 +136,7 @@ class Earlier:
         if not self.gate:
             return self
         signed = baselines.last_signed(baselines.runs_before(folder, own), own)
-        if not signed or (self.baseline and started(signed.wall) < started(self.baseline.wall)):
+        if not signed or (self.baseline and epoch_seconds(signed.wall) < epoch_seconds(self.baseline.wall)):
             return self
         # A signed run that passed is the gate's baseline already. If it failed, its signer has accepted the change,
         # so the search for a drift starts anew from it.
@@ -159,16 +160,16 @@ class Earlier:
 
     def _write_trend(self, folder: Path, own: Snapshot, baseline: Snapshot | None, beside: list[Path]) -> None:
         """Merge the trends of the runs beside this one with the history file, and add this run to both."""
-        own_entry = trend.entry(own)
-        entries = [trend.entry(baseline)] if baseline else []
-        for run in [folder, *beside[: trend.SHOWN]]:
+        own_entry = trend.entry_of(own)
+        entries = [trend.entry_of(baseline)] if baseline else []
+        for run in [folder, *beside[: trend.MAX_RUNS]]:
             with baselines.skipped_on_error():
                 entries += trend.read(run / TREND)
         if self.history:
             with baselines.skipped_on_error():
-                entries = trend.until(own_entry, chain(entries, trend.read(self.history)))
+                entries = trend.latest_up_to(own_entry, chain(entries, trend.read(self.history)))
                 trend.append(self.history, own_entry)
-        trend.write(folder / TREND, trend.until(own_entry, entries))
+        trend.write(folder / TREND, trend.latest_up_to(own_entry, entries))
 
     def judge(self, folder: Path, own: Snapshot) -> None:
         """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
@@ -178,24 +179,26 @@ class Earlier:
         regression = comparison_answer.regressions(compared) if compared.of(WORSE) else self._drift(own)
         if regression:
             why = regression + (f" {_ACCEPT}" if self.gate else "")
-            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, verdict="fail"))
+            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _PROMISE, why, verdict="fail"))
             return
         baseline_is_this_run = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
-        if baseline_is_this_run and any(each.id == NOT_WORSE for each in circumstances.read(folder).failures):
+        if baseline_is_this_run and any(each.id == NOT_WORSE_ID for each in circumstances.read(folder).failures):
             return  # no run is worse than a copy of itself, so that must not clear an earlier failure
         # An earlier comparison may have failed. Its failure is replaced below, but the run keeps a note of it.
-        with circumstances.changed(folder) as stored:
-            stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, FAIL)]
+        with circumstances.editing(folder) as stored:
+            stored.was_worse += [
+                each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE_ID, FAIL)
+            ]
         if why := self._doubt(folder, compared):
-            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, code=2))
+            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _PROMISE, why, code=2))
         else:
-            circumstances.clear(folder, NOT_WORSE)
+            circumstances.remove_failure(folder, NOT_WORSE_ID)
 
     def _doubt(self, folder: Path, compared: Comparison) -> str:
         """Say why a regression may have been missed, and what to do; empty if it would have shown."""
         known = decide(folder).known
         if self.gate:
-            compared = signoff_gate.compared(compared.old, compared.new, known, timed=True)
+            compared = signoff_gate.compare_strictly(compared.old, compared.new, known, timed=True)
         # `--known` lets these promises fail, so it is no loss if the machine was too slow to time them.
         untimed = {key for key, figure in compared.new.figures.items() if key in known and figure.verdict == NOT_TIMED}
         compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
@@ -211,7 +214,7 @@ class Earlier:
         """Say what has grown worse in small steps; empty if nothing has."""
         if not self.first or not self.baseline:
             return ""
-        drifted = signoff_gate.drift(self.first, self.baseline, own)
+        drifted = signoff_gate.find_drift(self.first, self.baseline, own)
         if not drifted.changes:
             return ""
         worst = comparison_view.rows(drifted)[0]

@@ -120,7 +120,7 @@ def _renumber(run: Path, highest: Counter[_Series]) -> None:
                 round_facts.update(moved, cast(RoundFacts, changes))
     plan["rounds"] = [entry | _new_numbers(entry, offsets) for entry in plan["rounds"]]
     plan_facts.write(run, plan)
-    inventory.replace(run)  # or the renamed files would count as lost
+    inventory.reset_to_present_files(run)  # or the renamed files would count as lost
 
 
 def _new_numbers(entry: PlanEntry, offsets: Counter[_Series]) -> PlanEntry:

@@ -13,10 +13,10 @@ from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement import run_promises
+from chaosblink.judgement.checkers import checker_names_of_kind
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.verdicts import check_rounds, judge_experiment
+from chaosblink.judgement.experiment_verdicts import judge_experiment, judge_rounds
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.snapshot import WITHOUT_HELD, Snapshot
 from chaosblink.recording.verdicts import FAIL, Verdict
@@ -34,11 +34,11 @@ def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
     figures = dict(own.figures)
     for older in _judged_without_held(folder, {own.figures[key].experiment for key in differing}):
         # A checker that compares two experiments reads their rounds itself, and so has not used the older rule.
-        if older.key not in differing or older.checker in of_kind(Kind.COMPARISON):
+        if older.key not in differing or older.checker in checker_names_of_kind(Kind.COMPARISON):
             continue
         figure = figures[older.key]
         rounds = list(older.measured.rounds)
-        has_all_recordings = sum(ms is not None for ms in rounds) >= len(figure.known)
+        has_all_recordings = sum(ms is not None for ms in rounds) >= len(figure.measured_values)
         if has_all_recordings:
             # The older rule counts less as an outage, so it can only change a failure.
             verdict = older.verdict if figure.verdict == FAIL else figure.verdict
@@ -49,12 +49,12 @@ def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
 def _judged_without_held(folder: Path, experiments: Collection[str]) -> list[Verdict]:
     """Judge these experiments by the older rule, with only one round in memory at a time."""
     run = read_run(folder)
-    promised = promises.of_run(folder)
+    promised = run_promises.promises_in_force(folder)
     verdicts = []
     for experiment in (each for each in run.experiments if each.name in experiments):
         checked = []
         for recorded in experiment.rounds:
-            recorded.rules = replace(recorded.rules, held_is_down=False)
-            checked += check_rounds(run, replace(experiment, rounds=[recorded]), promised)
+            recorded.rules = replace(recorded.rules, counts_held_requests=False)
+            checked += judge_rounds(run, replace(experiment, rounds=[recorded]), promised)
         verdicts += judge_experiment(run, experiment, promised, checked)
     return verdicts

@@ -40,7 +40,7 @@ from chaosblink.report.trend_view import trend_view
 from chaosblink.report.verdict_view import folds
 from chaosblink.report.wording import View
 from chaosblink.signoff import trend
-from chaosblink.signoff.signature import Decision, check_unsigned, sealed
+from chaosblink.signoff.signature import Decision, check_unsigned, covering_signed_folder
 from chaosblink.system import text_files
 
 _OFFERED = 8
@@ -72,7 +72,7 @@ def _rare_collections() -> Iterator[None]:
 
 def writable(run: Path) -> Path:
     """Return the folder or, if it is read-only or signed, a new one with the same recording."""
-    if os.access(run, os.W_OK | os.X_OK) and not sealed(run):
+    if os.access(run, os.W_OK | os.X_OK) and not covering_signed_folder(run):
         return run
     return mirror(run, Path(tempfile.mkdtemp(prefix="chaosblink-report-")))
 
@@ -135,7 +135,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     snapshot.write(folder / FIGURES, figures_of_run)
     if earlier:
         earlier.attach(folder, figures_of_run)
-    runs = trend.until(trend.entry(figures_of_run), trend.read(folder / TREND))
+    runs = trend.latest_up_to(trend.entry_of(figures_of_run), trend.read(folder / TREND))
     trend.write(folder / TREND, runs)
 
     # 5. Write what people read.

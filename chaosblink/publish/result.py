@@ -22,20 +22,21 @@ import click
 from chaosblink import __version__
 from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.judgement import reruns
-from chaosblink.judgement.checkers import of_kind
-from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
-from chaosblink.judgement.checkers.durability import copies_of, unread
-from chaosblink.judgement.checkers.failover import leadership
+from chaosblink.judgement.assertions import verdict_as_paragraph
+from chaosblink.judgement.checkers import checker_names_of_kind
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH, why_too_few_operations
+from chaosblink.judgement.checkers.failover import find_failover
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.logins import logins
+from chaosblink.judgement.checkers.leaders import leadership_of
+from chaosblink.judgement.checkers.logins import count_logins
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.downtime import Downtime, downtimes
-from chaosblink.judgement.verdicts import by_experiment, paragraph, read_verdicts
+from chaosblink.judgement.checkers.server_copies import gaps_in_final_reads, server_copies_of
+from chaosblink.judgement.impact.downtime import Downtime, downtimes_worst_first
+from chaosblink.judgement.verdicts import by_experiment, read_verdicts
 from chaosblink.publish.joining import platform_id
 from chaosblink.recording.files import PLAN
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.report.diagnosis.explanation import explained
 from chaosblink.report.rounds.figures import RoundFigures, figures
 from chaosblink.system import text_files
@@ -91,7 +92,7 @@ class _Measurements:
         """Return what the file holds."""
         measures = (self.outage_s, self.stages, self.lost_writes, self.failed_logins, self.leaders)
         # A promise can have a verdict in several experiments. The dictionary below keeps the last, which is the worst.
-        worst_last = sorted(self._verdicts, key=lambda each: -ORDER.index(each.verdict))
+        worst_last = sorted(self._verdicts, key=lambda each: -DISPLAY_ORDER.index(each.verdict))
         return {
             "format": FORMAT,
             "chaosblink": __version__,
@@ -102,7 +103,8 @@ class _Measurements:
             "fault": self._fault(),
             "figures": {each.__name__: self._figure(each) for each in measures},
             "verdicts": {
-                each.promise: each.to_json() | {"ignored": each.promise in self._ignored, "message": paragraph(each)}
+                each.promise: each.to_json()
+                | {"ignored": each.promise in self._ignored, "message": verdict_as_paragraph(each)}
                 for each in worst_last
             },
             "explanation": self._explanation(),
@@ -143,13 +145,13 @@ class _Measurements:
         A loss is certain even if some servers were not read. That nothing was lost is certain only if all were.
         """
         lost: list[str] = []
-        doubts = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
+        doubts = self._reasons(UNKNOWN, *checker_names_of_kind(Kind.LOSS))
         for recorded in self._rounds:
             written_stores = recorded.stores("all")
             read_stores = [read.store for read in recorded.final_reads]
-            copies = copies_of(recorded, sorted({*written_stores, *read_stores}))
+            copies = server_copies_of(recorded, sorted({*written_stores, *read_stores}))
             lost += dict.fromkeys(write for copy in copies for write in copy.lost)  # each id once
-            doubts += [why for store in written_stores for why in unread(recorded, store, {})]
+            doubts += [why for store in written_stores for why in gaps_in_final_reads(recorded, store, {})]
             if not copies:
                 doubts.append("no store was read")
         if doubts and not lost:
@@ -160,9 +162,9 @@ class _Measurements:
         """Count the failed logins and Locust requests of all rounds, without those in flight when the fault hit."""
         failed = 0
         for each in self._rounds:
-            if not each.on(LOGIN):
+            if not each.operations_on(LOGIN_PATH):
                 raise _Missing(_NOT_MEASURED, "no user logged in; add `identity` to the platform file")
-            failed += sum(len(logins(each, client.path).failed) for client in each.users_of(LOGIN))
+            failed += sum(len(count_logins(each, client.path).failed) for client in each.clients_for(LOGIN_PATH))
         if gaps := self._reasons(UNKNOWN, "logins"):
             raise _Missing(_NOT_MEASURED, gaps[0])
         if late := self._reasons(NOT_TIMED, "logins"):
@@ -170,7 +172,7 @@ class _Measurements:
         if "logins" in self._ignored.values():
             raise _Missing(NOT_TIMED, "--slow-machine ignores late logins")
         # A count of zero proves nothing if there were too few logins, unless a promise about them has passed.
-        too_few = [why for each in self._rounds if (why := too_thin(each, LOGIN, each.hit_at))]
+        too_few = [why for each in self._rounds if (why := why_too_few_operations(each, LOGIN_PATH, each.fault_at))]
         if too_few and not failed and not self._reasons(PASS, "logins"):
             raise _Missing(_NOT_MEASURED, too_few[0])
         return failed
@@ -179,11 +181,11 @@ class _Measurements:
         """Return the leaders of the first round, which is the one in which a `during` block ran."""
         first = self._rounds[0]
         # `led` is the component whose leader is watched. A fault on any server names none, so take the only store.
-        if first.led == SERVERS_KEY and len(stores := first.stores("all")) == 1:
+        if first.led_component == SERVERS_KEY and len(stores := first.stores("all")) == 1:
             component = stores[0].partition("-")[0]  # `redis` for the store `redis-1`
             first = replace(first, settings=first.settings | {"led": component})
-        before = peers(first).leader_at(first.hit_at)
-        changes = leadership(first, returns=True)
+        before = leadership_of(first).leader_at(first.fault_at)
+        changes = find_failover(first, returns=True)
         if before and not changes.new_leader and self._reasons(PASS, "leader_stays"):
             return {"before": before.server, "after": before.server}
         if not before or not changes.new_leader:
@@ -223,7 +225,7 @@ class _Measurements:
         return {
             each.promise: each.checker
             for each in self._verdicts
-            if each.checker and reruns.is_late(each.verdict, each.measured, each.checker)
+            if each.checker and reruns.failed_only_on_time(each.verdict, each.measured, each.checker)
         }
 
     @cached_property
@@ -233,7 +235,9 @@ class _Measurements:
             name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
         }
         promised = by_experiment(self._verdicts)
-        return [each for name, rounds in measured.items() for each in downtimes(promised.get(name, []), rounds)]
+        return [
+            each for name, rounds in measured.items() for each in downtimes_worst_first(promised.get(name, []), rounds)
+        ]
 
     @property
     def _longest_downtime(self) -> Downtime[RoundFigures]:

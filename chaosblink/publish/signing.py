@@ -19,16 +19,16 @@ from pathlib import Path
 from textwrap import shorten
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.deciding.outcome import JUDGED, Outcome, decide
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.deciding.outcome import RUN_IS_JUDGED_ID, Outcome, decide
 from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
 from chaosblink.publish.outputs import mirror, render
 from chaosblink.recording.files import ROUND, SIGNATURE, STATEMENT, VERDICTS, read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.run_facts import CHART, IMAGES
-from chaosblink.recording.snapshot import rate_in
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, SUITES, UNKNOWN, Verdict
-from chaosblink.recording.waivers import LONGEST_TEXT, is_text
+from chaosblink.recording.snapshot import lowest_rate_in_words
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
+from chaosblink.recording.waivers import MAX_TEXT_LENGTH, is_safe_to_print
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import pairs, tested
 from chaosblink.signoff import signature
@@ -133,7 +133,7 @@ def scope_of(verdicts: list[Verdict]) -> SignedScope:
     ran = {each.experiment for each in verdicts if each.experiment and each.verdict not in (NOT_RUN, UNKNOWN)}
     conformance = [each.verdict for each in verdicts if each.is_conformance and not each.is_for_other_platforms]
     if conformance.count(NOT_RUN) > _MOST_SKIPPED * len(conformance):
-        ran.discard(SUITES)
+        ran.discard(CONFORMANCE_LABEL)
     load_was_sent = {each.experiment for each in verdicts if each.promise == _LOAD_IS_SENT and each.verdict == PASS}
     return SignedScope(
         experiments=sorted(ran),
@@ -164,7 +164,7 @@ def completed(scope: SignedScope, folder: Path) -> SignedScope:
         rounds[name] = len(starts)
         loads[name] = ", then ".join(dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load")))
         # `offered` has the requests a second. Without it, they are parsed from the words of `load`.
-        per_second = [facts.get("offered") or rate_in(str(facts.get("load"))) for facts in ended]
+        per_second = [facts.get("offered") or lowest_rate_in_words(str(facts.get("load"))) for facts in ended]
         rates[name] = min(per_second, default=0)
     return replace(
         scope,
@@ -223,11 +223,11 @@ def _check_wording(decision: Decision) -> None:
         if not waiver.reason.strip():
             raise PlatformError(f"the waiver of {waiver.promise} has no reason: give one")
     for text in (decision.by, decision.note, *(waiver.reason for waiver in decision.waivers)):
-        if control := [each for each in text if not is_text(each)]:
+        if control := [each for each in text if not is_safe_to_print(each)]:
             raise PlatformError(f"{text[:30]!r} contains {control[0]!a}: use one line without control characters")
-        if len(text) > LONGEST_TEXT:
+        if len(text) > MAX_TEXT_LENGTH:
             raise PlatformError(
-                f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST_TEXT} characters"
+                f"{text[:30]!r} does not fit on the page: use one line of at most {MAX_TEXT_LENGTH} characters"
             )
 
 
@@ -245,7 +245,7 @@ def check_waivers(decision: Decision, verdicts: list[Verdict]) -> None:
     if not decision.accepted:
         return
     words = _by_key(verdicts)
-    nothing_was_judged = f"/{JUDGED}" in words or set(words.values()) <= {NOT_RUN, NOT_TIMED}
+    nothing_was_judged = f"/{RUN_IS_JUDGED_ID}" in words or set(words.values()) <= {NOT_RUN, NOT_TIMED}
     if nothing_was_judged:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
     # A user's test that only repeats the failure of a promise needs no waiver of its own.
@@ -254,10 +254,10 @@ def check_waivers(decision: Decision, verdicts: list[Verdict]) -> None:
     unwaived = [key for key in not_kept if not any(waiver.covers(key) for waiver in decision.waivers)]
     if not unwaived:
         return
-    listed = names([key.lstrip("/") for key in unwaived])  # a verdict on the whole run has no experiment
+    listed = join_names([key.lstrip("/") for key in unwaived])  # a verdict on the whole run has no experiment
     unknown_reasons = [verdict.why for verdict in verdicts if verdict.key in unwaived and verdict.verdict == UNKNOWN]
     if unknown_reasons and unknown_reasons[0]:
-        listed += f" (could not be judged: {shorten(unknown_reasons[0], LONGEST_TEXT)})"
+        listed += f" (could not be judged: {shorten(unknown_reasons[0], MAX_TEXT_LENGTH)})"
     elif all(words[key] == NOT_TIMED for key in unwaived):
         listed += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
     raise PlatformError(f"not kept: {listed}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

@@ -14,12 +14,12 @@ from dataclasses import replace
 from pathlib import Path
 from statistics import median
 
-from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement import run_promises
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import superseded
-from chaosblink.judgement.not_timed import about_data
+from chaosblink.judgement.checkers.outage import configured_outage_ms
+from chaosblink.judgement.checkers.rounds import superseded_round_numbers
+from chaosblink.judgement.data_damage import finds_data_damage
 from chaosblink.judgement.verdicts import judge, verdicts_of
 from chaosblink.recording import snapshot
 from chaosblink.recording.files import FIGURES, RUN, VERDICTS, read_object
@@ -45,12 +45,18 @@ def without_headline(
     run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], faults: dict[str, FaultRow]
 ) -> Snapshot:
     """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
-    used = promises.of_run(run.folder)
-    sampled = {promise.id for promise in used if checker(promise.checker).sampled}
-    data_promises = {promise.id for promise in (*used, *promises.replaced(run.folder)) if about_data(promise.checker)}
+    used = run_promises.promises_in_force(run.folder)
+    sampled = {promise.id for promise in used if get_checker(promise.checker).sampled}
+    data_promises = {
+        promise.id
+        for promise in (*used, *run_promises.replaced_promises(run.folder))
+        if finds_data_damage(promise.checker)
+    }
     outage_promises = {promise.id for promise in used if _measures_outage(promise.checker)}
     # These experiments count requests that were held up as an outage. Earlier releases counted only failed ones.
-    counting_held = {each.name for each in experiments if any(one.recorded.rules.held_is_down for one in each.rounds)}
+    counting_held = {
+        each.name for each in experiments if any(one.recorded.rules.counts_held_requests for one in each.rounds)
+    }
     figures = {
         verdict.key: Figure(
             verdict.experiment,
@@ -121,18 +127,18 @@ def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[s
 
 def _measures_outage(name: str) -> bool:
     """Return whether the figure of the checker with this name depends on the definition of an outage."""
-    return checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.COMPARISON) or name == "storm_logins"
+    return get_checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.COMPARISON) or name == "storm_logins"
 
 
 def _experiment(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:
     """Return an experiment's row of the report, and the median state of the machine in the rounds that count."""
-    replaced_by_retry = superseded(one.recorded for one in experiment.rounds)
+    replaced_by_retry = superseded_round_numbers(one.recorded for one in experiment.rounds)
     counting = [one for one in experiment.rounds if one.recorded.number not in replaced_by_retry]
     machines = [one.machine for one in counting if one.machine and not one.disturbed]
     return Experiment(
         title=experiment.title,
         answers={"writes": fault.writes.measured, "logins": fault.logins.measured, "data": fault.data.measured},
-        configured_ms=_median(configured_ms(one.recorded) for one in experiment.rounds),
+        configured_ms=_median(configured_outage_ms(one.recorded) for one in experiment.rounds),
         pace=_median(machine.pace for machine in machines),
         others=_median(machine.others for machine in machines),
     )
@@ -149,7 +155,7 @@ def snapshot_of(folder: Path) -> Snapshot:
     It names its signer only if git's allowed signers have the key.
     """
     if signature.is_signed(folder):
-        statement = signature.verified(folder)
+        statement = signature.verified_statement(folder)
         signature.check_figures(folder, statement)
         is_trusted = statement.decision.accepted and not signature.why_untrusted(folder)
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=statement.decision.by if is_trusted else "")

@@ -12,7 +12,11 @@ from enum import StrEnum
 
 from chaosblink.recording.rule_results import RuleResult
 
-START, FAIL_OVER, VALUES = "Will it start?", "Will it fail over, and lose nothing?", "Do my values do anything?"
+WILL_IT_START, WILL_IT_FAIL_OVER, DO_VALUES_MATTER = (
+    "Will it start?",
+    "Will it fail over, and lose nothing?",
+    "Do my values do anything?",
+)
 """The three questions under which these rules are grouped."""
 
 
@@ -57,7 +61,7 @@ class Problem:
 
     @property
     def where(self) -> list[str]:
-        return in_words(self.places)
+        return describe_places(self.places)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,14 +82,14 @@ class ChartResult(RuleResult):
 
     def with_places(self, fix: str) -> str:
         """Return a fix for this rule, followed by where it belongs in the chart."""
-        where = in_words(place for problem in self.problems for place in problem.places)
+        where = describe_places(place for problem in self.problems for place in problem.places)
         return f"{fix}. Where: {'; '.join(where)}" if where else fix
 
     def line(self) -> str:
         return self.with_places(RuleResult.line(self))  # `super()` does not work in a dataclass with slots
 
 
-def in_words(places: Iterable[FixPlace]) -> list[str]:
+def describe_places(places: Iterable[FixPlace]) -> list[str]:
     """Return a phrase for each place. The keys that one file lacks share a phrase."""
     keys: dict[tuple[Edit, str], list[str]] = {}
     for place in dict.fromkeys(places):

@@ -21,7 +21,7 @@ from chaosblink.recording.files import CIRCUMSTANCES, VERDICTS
 from chaosblink.recording.waivers import KnownFailure
 from chaosblink.system import text_files
 
-ENDS, NOT_WORSE = "run-ends", "nothing-is-worse"
+RUN_ENDS_ID, NOT_WORSE_ID = "run-ends", "nothing-is-worse"
 """The ids of two failures: the run did not come to its end, and a figure is worse than the baseline's."""
 
 
@@ -53,12 +53,12 @@ class Circumstances:
 
 def read(run: Path) -> Circumstances:
     """Return a run's circumstances; FileError if they are damaged or lost."""
-    inventory.check(run, CIRCUMSTANCES)
+    inventory.raise_if_lost(run, CIRCUMSTANCES)
     return snapshot.read(run / CIRCUMSTANCES, Circumstances) if (run / CIRCUMSTANCES).exists() else Circumstances()
 
 
 @contextmanager
-def changed(run: Path) -> Iterator[Circumstances]:
+def editing(run: Path) -> Iterator[Circumstances]:
     """Yield a run's circumstances, and store them afterwards."""
     stored = read(run)
     yield stored
@@ -66,35 +66,37 @@ def changed(run: Path) -> Iterator[Circumstances]:
     text_files.write_text(run / CIRCUMSTANCES, json.dumps(content, indent=1) + "\n")
 
 
-def fail(run: Path, failure: RunFailure) -> None:
+def add_failure(run: Path, failure: RunFailure) -> None:
     """Store a failure in place of an earlier one with the same id."""
-    with changed(run) as stored:
+    with editing(run) as stored:
         stored.failures = [*(each for each in stored.failures if each.id != failure.id), failure]
 
 
-def clear(run: Path, failure: str) -> None:
+def remove_failure(run: Path, failure: str) -> None:
     """Remove the failure with this id."""
-    with changed(run) as stored:
+    with editing(run) as stored:
         stored.failures = [each for each in stored.failures if each.id != failure]
 
 
 @contextmanager
-def under_way(run: Path) -> Iterator[None]:
+def failed_until_finished(run: Path) -> Iterator[None]:
     """Count the run as failed until the block has ended well, so that not even a killed run can pass."""
     sentence = "The run comes to its end"
-    fail(run, RunFailure(ENDS, sentence, "it was killed, or is still going on"))
-    inventory.replace(run)
+    add_failure(run, RunFailure(RUN_ENDS_ID, sentence, "it was killed, or is still going on"))
+    inventory.reset_to_present_files(run)
     try:
         yield
     except KeyboardInterrupt:
-        fail(run, RunFailure(ENDS, sentence, "it was interrupted", code=130))
+        add_failure(run, RunFailure(RUN_ENDS_ID, sentence, "it was interrupted", code=130))
         raise
     except Exception:  # its text is not stored, because it may hold a secret
-        fail(run, RunFailure(ENDS, sentence, "it ended with an error, which the command has printed", code=2))
+        add_failure(
+            run, RunFailure(RUN_ENDS_ID, sentence, "it ended with an error, which the command has printed", code=2)
+        )
         raise
     else:
-        clear(run, ENDS)
+        remove_failure(run, RUN_ENDS_ID)
     finally:
         with suppress(OSError, text_files.FileError):  # it must not hide why the run has ended
             (run / VERDICTS).unlink(missing_ok=True)  # any that a report made during the run are incomplete
-            inventory.replace(run)
+            inventory.reset_to_present_files(run)

@@ -20,14 +20,14 @@ STOCK_LIMIT_MS = 1000.0
 """A stock client's write is bad if it takes longer, even if the client's own retries succeed in the end."""
 REQUEST_LIMIT_MS = 5000.0
 """A Locust request is bad if it takes longer. Logins have the same limit."""
-SPARSE_MS = 1000.0
+MAX_PROBE_INTERVAL_MS = 1000.0
 """The longest interval of a prober that the bounds allow for. A longer one could hide an outage."""
 TOO_SLOW = "too slow"
 """The reason of an operation that succeeded, but only after its limit."""
 
 STOCK_PAUSE_MS, LOCUST_PAUSE_MS, OWN_PAUSE_MS = 5000.0, 8000.0, 120_000.0
 """The longest pause between two operations of a stock client, of our Locust users, and of a user's locustfile."""
-LOGINS_IN_A_PAUSE = 8
+PAUSE_IN_LOGIN_INTERVALS = 8
 """Our Locust users may also pause for this many intervals of the prober that logs in, if that is longer.
 
 This does not apply if they arrive at a fixed rate.
@@ -60,9 +60,9 @@ class Client:
         return not self.pause_ms
 
     @property
-    def blind_ms(self) -> float:
+    def blind_interval_ms(self) -> float:
         """The prober's interval if it is long enough to hide an outage; otherwise 0."""
-        return self.interval_ms if self.interval_ms > SPARSE_MS else 0.0
+        return self.interval_ms if self.interval_ms > MAX_PROBE_INTERVAL_MS else 0.0
 
     @property
     def title(self) -> str:
@@ -77,7 +77,7 @@ class Client:
         return kinds
 
 
-def gathered(
+def build_clients(
     paths: Mapping[str, Mapping[str, Any]],
     probes: Iterable[Operation],
     stock: Iterable[Operation],
@@ -90,29 +90,36 @@ def gathered(
     `requests` are Locust's, and `arrives` says whether its people arrive at a rate. Operations whose id is in `excused`
     count as good.
     """
-    probed = by_path(probes)
+    probed = group_by_path(probes)
     all_paths = dict.fromkeys([*paths, *probed])
-    clients = [_prober(path, probed.get(path, []), paths.get(path, {})) for path in all_paths]
-    clients += [each for each in _stock(stock) if not each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
+    clients = [_prober_client(path, probed.get(path, []), paths.get(path, {})) for path in all_paths]
+    clients += [each for each in _stock_clients(stock) if not each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
 
-    load = (each if isinstance(each, Operation) else as_operation(number, each) for number, each in enumerate(requests))
+    load = (
+        each if isinstance(each, Operation) else locust_request_as_operation(number, each)
+        for number, each in enumerate(requests)
+    )
     login_interval_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
-    pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * login_interval_ms)
-    for path, operations in by_path(load).items():
+    pause_ms = max(LOCUST_PAUSE_MS, PAUSE_IN_LOGIN_INTERVALS * login_interval_ms)
+    for path, operations in group_by_path(load).items():
         clients.append(Client(path, operations, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives))
     return {client.path: _with_limit_applied(client, excused) for client in clients}
 
 
-def unused(stock: Iterable[Operation]) -> list[Client]:
-    """Return the stock clients that `gathered` leaves out, because the user's applications have other libraries."""
-    return [_with_limit_applied(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
+def unused_stock_clients(stock: Iterable[Operation]) -> list[Client]:
+    """Return the stock clients that `build_clients` leaves out, as the user's applications have other libraries."""
+    return [
+        _with_limit_applied(each, ()) for each in _stock_clients(stock) if each.path.endswith(UNUSED_LIBRARY_SUFFIX)
+    ]
 
 
-def _stock(operations: Iterable[Operation]) -> list[Client]:
-    return [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(operations).items()]
+def _stock_clients(operations: Iterable[Operation]) -> list[Client]:
+    return [
+        Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in group_by_path(operations).items()
+    ]
 
 
-def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
+def group_by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
     """Return each path's operations in the order of their start."""
     paths: dict[str, list[Operation]] = {}
     for op in sorted(operations, key=lambda op: op.start):
@@ -120,7 +127,7 @@ def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
     return paths
 
 
-def _prober(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
+def _prober_client(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
     """Return the client of a path with the settings that round.json has `stated` for it."""
     limit_ms = stated.get("limit_ms") or stated.get("deadline_ms") or inf
     if path == USER_LOCUSTFILE_PATH:  # it is recorded among the probers, but waits for each answer
@@ -128,7 +135,7 @@ def _prober(path: str, operations: list[Operation], stated: Mapping[str, Any]) -
     return Client(path, operations, limit_ms, interval_ms=stated.get("interval_ms", 0))
 
 
-def as_operation(number: int, request: Mapping[str, Any]) -> Operation:
+def locust_request_as_operation(number: int, request: Mapping[str, Any]) -> Operation:
     """Return a line of Locust's log as an operation."""
     end = request["end"]
     start = request.get("start", end)

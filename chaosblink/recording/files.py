@@ -80,13 +80,13 @@ WALL_EVENTS = "events.log"
 """The main events with the time of day. It is for people, and no checker reads it."""
 
 # In a round's folder, if the platform or the experiment has such a thing
-PATIENT = "patient.jsonl"
+PATIENT_WRITES = "patient.jsonl"
 """The writes of the patient clients, which have no deadline and measure no time."""
-APPLICATIONS = "applications.jsonl"
+STOCK_WRITES = "applications.jsonl"
 """The writes of the stock clients: ordinary client libraries with their own pools and retries."""
 STOCK_READS = "application_reads.jsonl"
 """What each server holds of those writes, as final reads whose `at` is when the reading began."""
-LOAD = "logins.jsonl"
+LOCUST_REQUESTS = "logins.jsonl"
 """The requests of Locust's simulated users."""
 ARRIVALS = "arrivals.jsonl"
 """Locust's simulated people, if they arrive at a rate."""
@@ -116,7 +116,18 @@ LOST_IDS, LOST_WRITES = "lost.json", "lost-writes.csv"
 OWN_REQUESTS = "own-requests.jsonl"
 """The requests of the user's own locustfile, which become part of each round's history."""
 
-ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, FORM_LOGINS, HOLD, STOCK_READS, READINESS)
+OPTIONAL_RECORDINGS = (
+    STOCK_WRITES,
+    SESSIONS,
+    METRICS,
+    TRANSFERS,
+    JOURNAL,
+    CACHE_USE,
+    FORM_LOGINS,
+    HOLD,
+    STOCK_READS,
+    READINESS,
+)
 """The files that not every run records. `records` in run.json lists those that a run has."""
 
 

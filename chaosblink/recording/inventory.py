@@ -25,12 +25,13 @@ from chaosblink.recording.files import (
     VERDICTS,
     read_object,
 )
-from chaosblink.recording.verdicts import SUITES, TESTS, entries_if_sound
+from chaosblink.recording.verdict_files import read_raw_entries
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, OWN_TESTS_LABEL
 from chaosblink.system import text_files
 
 REMEDY = "restore the folder, or run again"
-_OF_THE_RUN = (RUN, PLAN, PROMISES, CIRCUMSTANCES, CONFORMANCE, OWN_TESTS)
-_OF_ROUNDS = ("*/round-*/*.json", "*/round-*/*.jsonl")
+_RUN_FILES = (RUN, PLAN, PROMISES, CIRCUMSTANCES, CONFORMANCE, OWN_TESTS)
+_ROUND_FILE_PATTERNS = ("*/round-*/*.json", "*/round-*/*.jsonl")
 """The files that can hold a failure. Logs decide nothing, and the report's files are made from the others."""
 
 
@@ -41,46 +42,48 @@ class _Inventory(msgspec.Struct):
     """The number of entries in each file, by its path in the run's folder."""
 
 
-def lost(run: Path) -> list[str]:
+def describe_losses(run: Path) -> list[str]:
     """Return a clause for each file or round that is missing or cut short; FileError if the list is damaged."""
-    return list(dict.fromkeys(why for name, had in _listed(run).items() if (why := _loss(run, name, had))))
+    return list(
+        dict.fromkeys(why for name, had in _read_inventory(run).items() if (why := _describe_loss(run, name, had)))
+    )
 
 
-def check(run: Path, name: str) -> None:
+def raise_if_lost(run: Path, name: str) -> None:
     """Raise FileError if the run has lost this file, so that no new file can take its place."""
-    if not (run / name).exists() and name in _listed(run):
+    if not (run / name).exists() and name in _read_inventory(run):
         raise text_files.FileError(f"{run / name} is missing, and may have held a failure; {REMEDY}")
 
 
-def extend(run: Path) -> None:
+def add_present_files(run: Path) -> None:
     """Add the files that the folder holds now."""
-    listed = _listed(run)
-    for name, count in _present(run).items():
+    listed = _read_inventory(run)
+    for name, count in _count_present_files(run).items():
         listed[name] = max(count, listed.get(name, 0))
     _write(run, listed)
 
 
-def replace(run: Path) -> None:
+def reset_to_present_files(run: Path) -> None:
     """List only the files that the folder holds now. This is for the run's own process, which may rename rounds."""
-    _write(run, _present(run))
+    _write(run, _count_present_files(run))
 
 
-def _loss(run: Path, name: str, had: int) -> str:
+def _describe_loss(run: Path, name: str, had: int) -> str:
     """Say what is lost of a file that `had` so many entries; empty if nothing is."""
     file = run / name
     if not file.is_file():
         missing = name if file.parent.is_dir() else PurePath(name).parent  # a whole round is named only once
         return f"{missing} is missing"
-    has = _entries(file)
+    has = _count_entries(file)
     return f"{name} is cut short, with {has} of {had} entries" if has < had else ""
 
 
-def _present(run: Path) -> dict[str, int]:
-    files = (file for pattern in (*_OF_THE_RUN, *_OF_ROUNDS) for file in sorted(run.glob(pattern)))
-    return {file.relative_to(run).as_posix(): _entries(file) for file in files if file.is_file()}
+def _count_present_files(run: Path) -> dict[str, int]:
+    files = (file for pattern in (*_RUN_FILES, *_ROUND_FILE_PATTERNS) for file in sorted(run.glob(pattern)))
+    return {file.relative_to(run).as_posix(): _count_entries(file) for file in files if file.is_file()}
 
 
-def _entries(file: Path) -> int:
+def _count_entries(file: Path) -> int:
     """Return the number of a file's lines, or of the items in its JSON list. An object is 1, and a damaged file 0."""
     with suppress(OSError, ValueError):
         if file.suffix == ".jsonl":
@@ -90,7 +93,7 @@ def _entries(file: Path) -> int:
     return 0
 
 
-def _listed(run: Path) -> dict[str, int]:
+def _read_inventory(run: Path) -> dict[str, int]:
     """Return the list. A run without one has had at least the files from which its verdicts were made."""
     if (run / INVENTORY).exists():
         stored = read_object(run / INVENTORY, {})
@@ -106,20 +109,22 @@ def _listed(run: Path) -> dict[str, int]:
 
 def _is_evidence(name: PurePath) -> bool:
     is_inside = not name.is_absolute() and ".." not in name.parts
-    return str(name) in _OF_THE_RUN or (is_inside and any(map(name.match, _OF_ROUNDS)))
+    return str(name) in _RUN_FILES or (is_inside and any(map(name.match, _ROUND_FILE_PATTERNS)))
 
 
 def _files_behind_verdicts(run: Path) -> dict[str, int]:
     """Return the inventory of an early release: the files that its verdicts and its run.json show it to have had."""
-    verdicts = entries_if_sound(run / VERDICTS)
+    verdicts = read_raw_entries(run / VERDICTS)
     facts = read_object(run / RUN, problems={})
     cited = [str(name) for each in verdicts if isinstance(each.get("evidence"), list) for name in each["evidence"]]
     # A JSON file had at least one entry. How many lines a .jsonl file had is unknown.
     counts = {name: 1 if name.endswith(".json") else 0 for name in cited}
 
-    if own_tests := sum(each.get("component") == TESTS for each in verdicts):
+    if own_tests := sum(each.get("component") == OWN_TESTS_LABEL for each in verdicts):
         counts[OWN_TESTS] = own_tests
-    if conformance := sum(each.get("experiment") == SUITES and each.get("promise") != SUITES for each in verdicts):
+    if conformance := sum(
+        each.get("experiment") == CONFORMANCE_LABEL and each.get("promise") != CONFORMANCE_LABEL for each in verdicts
+    ):
         counts[CONFORMANCE] = conformance
     has_rounds = any(name.endswith(f"/{ROUND}") for name in cited)
     if has_rounds and "format" in facts:  # the releases that number their format also store their promises

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.recording.files import OWN_TESTS
-from chaosblink.recording.verdicts import TESTS, WORST_FIRST, Judgement
+from chaosblink.recording.verdicts import OWN_TESTS_LABEL, WORST_FIRST, Judgement
 from chaosblink.system import text_files
 
 
@@ -21,8 +21,8 @@ class Result(msgspec.Struct, frozen=True):
     name: str
     result: Judgement
     message: str = ""
-    experiment: str = TESTS
-    """The experiment that the test ran; TESTS if it names none."""
+    experiment: str = OWN_TESTS_LABEL
+    """The experiment that the test ran; OWN_TESTS_LABEL if it names none."""
     seconds: float | None = None
     follows_promises: bool = False
     """Whether it failed only because a promise was not kept. If the user accepts that failure, this one passes too."""
@@ -35,7 +35,7 @@ def record(
     # A test's name or output may contain lone surrogates, which UTF-8 cannot encode.
     name = name.encode(errors="replace").decode()
     message = message.encode(errors="replace").decode()
-    line = msgspec.json.encode(Result(name, result, message, experiment or TESTS, seconds))
+    line = msgspec.json.encode(Result(name, result, message, experiment or OWN_TESTS_LABEL, seconds))
     try:
         with (run / OWN_TESTS).open("ab") as file:
             file.write(line + b"\n")

@@ -97,14 +97,14 @@ def read_run(folder: Path, only: str | None = None) -> Run:
     plan = plan_facts.read(folder, problems)
     not_run = {name: str(why) for name, why in plan.get("not_run", {}).items()}
     places: dict[str, list[RoundPlace]] = {name: [] for name in not_run}
-    for place in _places(folder, plan):
+    for place in _round_places(folder, plan):
         places.setdefault(place.experiment, []).append(place)
     chosen = [name for name in places if only in (None, name)]
     experiments = [RunExperiment(name, StoredRounds(places[name]), not_run.get(name, "")) for name in chosen]
     return Run(folder, facts, plan, experiments, problems)
 
 
-def _places(run: Path, plan: PlanFacts) -> list[RoundPlace]:
+def _round_places(run: Path, plan: PlanFacts) -> list[RoundPlace]:
     """Return the place of every planned round, followed by those of the retries. A copy of a round is left out."""
     planned = [
         RoundPlace(run / str(entry["folder"]), str(entry["experiment"]), int(entry["round"]))
@@ -112,7 +112,7 @@ def _places(run: Path, plan: PlanFacts) -> list[RoundPlace]:
     ]
     planned_folders = {place.folder for place in planned}
     unplanned = [each for each in sorted(run.glob(ROUND_FOLDERS)) if each.is_dir() and each not in planned_folders]
-    retries = [each for each in unplanned if not round_folder.original_of(each, round_facts.read(each))]
+    retries = [each for each in unplanned if not round_folder.original_if_copy(each, round_facts.read(each))]
     return [*planned, *(RoundPlace(each, each.parent.name, number=0) for each in retries)]
 
 

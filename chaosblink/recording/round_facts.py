@@ -26,7 +26,7 @@ class PathFacts(TypedDict, total=False):
     focus: bool  # the fault is expected to affect this path
 
 
-class Unseen(TypedDict, total=False):
+class UnseenStore(TypedDict, total=False):
     """Why we can no longer see a store after the user's maintenance."""
 
     why: str
@@ -35,7 +35,7 @@ class Unseen(TypedDict, total=False):
     errors: list[str]  # only if it refuses our clients: the reasons that they record for that
 
 
-class Trouble(TypedDict):
+class RecordingTrouble(TypedDict):
     """What spoilt a round's recording on our side: a recorder died, or our disk was full."""
 
     why: str
@@ -83,10 +83,10 @@ class RoundFacts(PlanEntry, total=False):
     normal_again: bool  # every client was served as before the fault
     in_doubt_since: int  # rare failures did not cease while the run watched, and count from this time on (ns)
     not_back: list[str]  # the victims that were not in service at the final reads
-    unseen: dict[str, Unseen]  # by component
+    unseen: dict[str, UnseenStore]  # by component
     residue: list[str]  # what the fault has left behind
     ended_early: str  # why
-    own_trouble: Trouble
+    own_trouble: RecordingTrouble
     not_begun: bool  # the round ended before its fault, and no later round ran
     ends: dict[str, Sequence[int]]  # for each recording: its number of lines, and a checksum of the last
 
@@ -104,7 +104,7 @@ def exists(folder: Path) -> bool:
 
 def read(folder: Path) -> RoundFacts:
     """Return a round's facts in today's shape, without loading its recordings; empty if they are missing or damaged."""
-    return upgraded(read_object(folder / ROUND, {}))
+    return upgrade_stored(read_object(folder / ROUND, {}))
 
 
 def write(folder: Path, facts: RoundFacts) -> None:
@@ -117,7 +117,7 @@ def update(folder: Path, changes: RoundFacts) -> None:
     write(folder, text_files.read_json(folder / ROUND) | changes)
 
 
-def upgraded(stored: dict[str, Any]) -> RoundFacts:
+def upgrade_stored(stored: dict[str, Any]) -> RoundFacts:
     """Return the content of a round.json in today's shape."""
     # Earlier releases marked a round on a platform file with `described`, which implied the three keys below. The first
     # such rounds did not use the Chaos Toolkit, and can be recognised by their lack of `under_load`.

@@ -37,11 +37,11 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     The experiment and the round's number default to the names of the folders.
     """
     recorded = Round(experiment or folder.parent.name, number or _number_in_name(folder), folder)
-    stored = _required(recorded, files.ROUND, files.read_json_object) or {}
-    if original := original_of(folder, stored):
+    stored = _read_required(recorded, files.ROUND, files.read_json_object) or {}
+    if original := original_if_copy(folder, stored):
         why = f"{folder.name} is a copy of {original}, so this round is missing"
         return replace(recorded, problems={files.ROUND: why})
-    recorded.settings = round_facts.upgraded(stored)
+    recorded.settings = round_facts.upgrade_stored(stored)
     recorded.rules = RoundRules.of(recorded.settings)
     _read_files(recorded)
     _add_stock_writes(recorded)
@@ -51,41 +51,43 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
 
 def _read_files(recorded: Round) -> None:
     if (recorded.folder / files.HOLD).exists():
-        hold = _required(recorded, files.HOLD, files.read_json_object) or {}
+        hold = _read_required(recorded, files.HOLD, files.read_json_object) or {}
         recorded.settings["held_until"] = hold.get("until")
-    recorded.readiness = readiness.from_json(_optional(recorded, files.READINESS, files.read_json_object) or {})
-    recorded.operations = _required(recorded, files.HISTORY, history.read_operations) or []
-    recorded.events = traits.filled_in(_required(recorded, files.TIMELINE, history.read_events) or [])
-    recorded.final_reads = _required(recorded, files.FINAL_READS, history.read_final_reads) or []
-    recorded.arrivals = _optional(recorded, files.ARRIVALS, history.read_arrivals) or []
-    if (recorded.folder / files.LOAD).exists():
-        recorded.load = _required(recorded, files.LOAD, history.read_requests) or []
-    recorded.applications = _optional(recorded, files.APPLICATIONS, history.read_operations) or []
-    recorded.sessions = _optional(recorded, files.SESSIONS, history.read_operations) or []
-    recorded.metrics = _optional(recorded, files.METRICS, history.read_events) or []
-    recorded.event_reads = _optional(recorded, files.EVENT_READS, history.read_event_reads) or []
-    recorded.restored = _optional(recorded, files.RESTORED, history.read_final_reads) or []
-    recorded.transfers = _optional(recorded, files.TRANSFERS, history.read_transfers) or []
-    if recorded.settings.get("patient_paths") or (recorded.folder / files.PATIENT).exists():
-        recorded.patient = _required(recorded, files.PATIENT, history.read_operations) or []
+    recorded.readiness = readiness.from_json(_read_optional(recorded, files.READINESS, files.read_json_object) or {})
+    recorded.operations = _read_required(recorded, files.HISTORY, history.read_operations) or []
+    recorded.events = traits.add_missing_traits(_read_required(recorded, files.TIMELINE, history.read_events) or [])
+    recorded.final_reads = _read_required(recorded, files.FINAL_READS, history.read_final_reads) or []
+    recorded.arrivals = _read_optional(recorded, files.ARRIVALS, history.read_arrivals) or []
+    if (recorded.folder / files.LOCUST_REQUESTS).exists():
+        recorded.load = _read_required(recorded, files.LOCUST_REQUESTS, history.read_requests) or []
+    recorded.applications = _read_optional(recorded, files.STOCK_WRITES, history.read_operations) or []
+    recorded.sessions = _read_optional(recorded, files.SESSIONS, history.read_operations) or []
+    recorded.metrics = _read_optional(recorded, files.METRICS, history.read_events) or []
+    recorded.event_reads = _read_optional(recorded, files.EVENT_READS, history.read_event_reads) or []
+    recorded.restored = _read_optional(recorded, files.RESTORED, history.read_final_reads) or []
+    recorded.transfers = _read_optional(recorded, files.TRANSFERS, history.read_transfers) or []
+    if recorded.settings.get("patient_paths") or (recorded.folder / files.PATIENT_WRITES).exists():
+        recorded.patient = _read_required(recorded, files.PATIENT_WRITES, history.read_operations) or []
 
 
 def _add_stock_writes(recorded: Round) -> None:
     """Add the stock clients' writes, which were read separately, to the final reads."""
-    stock_reads = _optional(recorded, files.STOCK_READS, history.read_final_reads) or []
-    recorded.stock_written = stock_writes.looked_for(recorded.applications, stock_reads)
-    recorded.final_reads = stock_writes.merged(recorded.final_reads, stock_reads, recorded.stock_written)
+    stock_reads = _read_optional(recorded, files.STOCK_READS, history.read_final_reads) or []
+    recorded.stock_written = stock_writes.writes_to_verify(recorded.applications, stock_reads)
+    recorded.final_reads = stock_writes.merge_into_final_reads(
+        recorded.final_reads, stock_reads, recorded.stock_written
+    )
 
 
 def _discount_blind_spots(recorded: Round) -> None:
     """Keep the platform from being blamed for what we could not see or did not record."""
     # The user's own maintenance may have moved a database, or locked our clients out of it.
     if unseen_stores := recorded.settings.get("unseen"):
-        recorded.excused = unseen.locked_out([*recorded.operations, *recorded.applications], unseen_stores)
-        recorded.patient = unseen.without_bypasses(recorded.patient, unseen_stores, recorded.t0 or 0)
+        recorded.excused = unseen.ids_after_lockout([*recorded.operations, *recorded.applications], unseen_stores)
+        recorded.patient = unseen.discount_bypassing_writes(recorded.patient, unseen_stores, recorded.t0 or 0)
     if recorded.settings.get("own_trouble") or _history_is_cut_short(recorded):
         # Our history has gaps. An id that a server holds but the history lacks would wrongly look like a phantom write.
-        known = {op.id for op in recorded.written}
+        known = {op.id for op in recorded.all_writes}
         recorded.final_reads = [
             replace(read, ids=[each for each in read.ids if each in known]) for read in recorded.final_reads
         ]
@@ -94,10 +96,10 @@ def _discount_blind_spots(recorded: Round) -> None:
 def _history_is_cut_short(recorded: Round) -> bool:
     """Return whether a recording of writes has fewer lines than when the round ended."""
     ends = recorded.settings.get("ends", {})
-    recordings = {files.HISTORY: recorded.operations, files.PATIENT: recorded.patient}
+    recordings = {files.HISTORY: recorded.operations, files.PATIENT_WRITES: recorded.patient}
     for name, operations in recordings.items():
         if name in ends:
-            lines_at_end = ends[name][0]  # a stored `End`
+            lines_at_end = ends[name][0]  # a stored `RecordingEnd`
             if len(operations) < lines_at_end:
                 return True
     return False
@@ -115,7 +117,7 @@ def write_hold(folder: Path, hold: HoldFacts) -> None:
     text_files.write_text(folder / files.HOLD, json.dumps(hold, indent=1))
 
 
-class End(NamedTuple):
+class RecordingEnd(NamedTuple):
     """The end of a recording, as round.json keeps it under `ends`."""
 
     lines: int
@@ -123,22 +125,22 @@ class End(NamedTuple):
     """Identifies the last line."""
 
 
-def end_of(file: Path) -> End:
+def recording_end(file: Path) -> RecordingEnd:
     """Return the end of a file of JSON lines, with 0 for what cannot be read."""
     count, checksum = 0, 0
     with suppress(OSError, ValueError, AttributeError), file.open("rb") as lines:
         [(count, line)] = deque(enumerate(lines, 1), maxlen=1)  # only the last line; ValueError if there is none
         last = json.loads(line)
         checksum = zlib.crc32(json.dumps([last.get(key) for key in _IDENTIFYING_KEYS]).encode())
-    return End(count, checksum)
+    return RecordingEnd(count, checksum)
 
 
-def note_ends(folder: Path) -> None:
+def store_recording_ends(folder: Path) -> None:
     """Add the end of each recording to round.json, so that a file which later loses its end is noticed."""
-    round_facts.update(folder, {"ends": {file.name: end_of(file) for file in sorted(folder.glob("*.jsonl"))}})
+    round_facts.update(folder, {"ends": {file.name: recording_end(file) for file in sorted(folder.glob("*.jsonl"))}})
 
 
-def original_of(folder: Path, facts: Mapping[str, Any]) -> str:
+def original_if_copy(folder: Path, facts: Mapping[str, Any]) -> str:
     """Return the folder, relative to the run, of which this round is a copy; empty if it is no copy.
 
     A copied folder must not count as one more round. `facts` is its round.json, which has the round's start and the
@@ -166,7 +168,7 @@ def _number_in_name(folder: Path) -> int:
     return int(digits) if digits.isdigit() else 0
 
 
-def _required(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
+def _read_required(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
     """Return the content of a round's file. If it is missing or damaged, note that in `problems` and return None."""
     file = recorded.folder / name
     if not file.is_file():
@@ -180,6 +182,6 @@ def _required(recorded: Round, name: str, reader: Callable[[Path], Content]) -> 
         return None
 
 
-def _optional(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
-    """Do as `_required` does, except that a missing file is no problem."""
-    return _required(recorded, name, reader) if (recorded.folder / name).exists() else None
+def _read_optional(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
+    """Do as `_read_required` does, except that a missing file is no problem."""
+    return _read_required(recorded, name, reader) if (recorded.folder / name).exists() else None

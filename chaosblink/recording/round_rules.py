@@ -4,7 +4,7 @@ A round is the recording of one fault. It may be judged again by a later release
 therefore ask these switches which rules the round's own release had. A promise is a bound that the platform must keep,
 and a late time is `not timed`, instead of a failure, if a slow machine explains it.
 
-To add a rule that would change a stored verdict, add a switch with the next release, and raise CURRENT.
+To add a rule that would change a stored verdict, add a switch with the next release, and raise CURRENT_RELEASE.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from chaosblink.recording.round_facts import RoundFacts
 
-CURRENT = (0, 8)
+CURRENT_RELEASE = (0, 8)
 """The release that a new round states as `rules` in round.json."""
 
 
@@ -37,7 +37,7 @@ class RoundRules:
     """A late time is not timed if the cores were full before the fault."""
     own_actions_must_succeed: bool = False
     """An experiment has not run to its end if one of the user's own actions has failed."""
-    held_is_down: bool = False
+    counts_held_requests: bool = False
     """A promise limits the outage, which includes held requests. Otherwise, it limits only the time with failures."""
 
     @classmethod
@@ -53,7 +53,7 @@ class RoundRules:
             refusing_is_down=release >= (0, 7),
             full_cores_excuse=release >= (0, 8),
             own_actions_must_succeed=release >= (0, 8),
-            held_is_down=release >= (0, 8),
+            counts_held_requests=release >= (0, 8),
         )
 
 
@@ -63,7 +63,7 @@ def _release(facts: RoundFacts) -> tuple[int, int]:
         case [int(major), int(minor)]:
             return major, minor
     if "rules" in facts:  # a damaged value must not choose laxer rules
-        return CURRENT
+        return CURRENT_RELEASE
     if "locust_rate" in facts:
         return 0, 5
     return (0, 2) if "machine_watched" in facts else (0, 1)

@@ -33,7 +33,7 @@ from chaosblink.history import (
     Transfer,
     store_of,
 )
-from chaosblink.recording.clients import Client, by_path, gathered
+from chaosblink.recording.clients import Client, build_clients, group_by_path
 from chaosblink.recording.files import JOURNAL, ROUND, read_json_object
 from chaosblink.recording.readiness import Readiness
 from chaosblink.recording.round_facts import RoundFacts
@@ -95,16 +95,16 @@ class Round:
         )
 
     @property
-    def written(self) -> list[Operation]:
+    def all_writes(self) -> list[Operation]:
         """Every write that the final reads are compared with, whichever client made it."""
-        return [*self.probed, *map(self.as_promised, self.stock_written)]
+        return [*self.our_writes, *map(self.with_path_for_loss, self.stock_written)]
 
     @property
-    def probed(self) -> list[Operation]:
+    def our_writes(self) -> list[Operation]:
         """Every write of the round's own writers, timed or patient."""
-        return [op for op in (*map(self.as_promised, self.operations), *self.patient) if op.writes]
+        return [op for op in (*map(self.with_path_for_loss, self.operations), *self.patient) if op.writes]
 
-    def as_promised(self, timed: Operation) -> Operation:
+    def with_path_for_loss(self, timed: Operation) -> Operation:
         """Return a timed client's write under the path by which its loss is judged.
 
         A confirmed write waits until a replica has it, and a plain one does not. If a store has a separate client for
@@ -137,7 +137,7 @@ class Round:
     @cached_property
     def t0(self) -> int | None:
         """When the fault took effect (ns), None if the timeline has no such event."""
-        return next((event.at for event in self.faults("bitten")), None)
+        return next((event.at for event in self.fault_events("bitten")), None)
 
     @property
     def journal(self) -> dict[str, Any]:
@@ -145,7 +145,7 @@ class Round:
         return read_json_object(self.folder / JOURNAL) if (self.folder / JOURNAL).is_file() else {}
 
     @property
-    def hit_at(self) -> int:
+    def fault_at(self) -> int:
         """`t0` as an int, for checkers that list T0 among their needs."""
         assert self.t0 is not None
         return self.t0
@@ -153,10 +153,10 @@ class Round:
     def killed_at(self, instance: str) -> int:
         """Return when the first fault killed this instance (ns), or t0 if it did not. Victims die one by one."""
         deaths = {victim["instance"]: victim.get("gone_at") for victim in self.proof.get("victims", [])}
-        return deaths.get(instance) or self.hit_at
+        return deaths.get(instance) or self.fault_at
 
     @property
-    def unsure(self) -> int:
+    def t0_uncertainty_ns(self) -> int:
         """How much later than t0 the first fault may have hit (ns). Another machine's clock is known only roughly."""
         bracket = self.proof.get("bracket") or {"earliest": 0, "latest": 0}
         return int(bracket["latest"] - bracket["earliest"])
@@ -164,7 +164,7 @@ class Round:
     @property
     def proof(self) -> dict[str, Any]:
         """The proof that the first fault hit; empty if the timeline has none."""
-        return next((event.data.get("proof") for event in self.faults("bitten")), None) or {}
+        return next((event.data.get("proof") for event in self.fault_events("bitten")), None) or {}
 
     @property
     def set_number(self) -> str:
@@ -175,20 +175,20 @@ class Round:
         return number_in_selector or str(self.settings.get("set", "1"))
 
     @property
-    def led(self) -> str:
+    def led_component(self) -> str:
         """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
         return str(self.settings.get("led") or STORE_BEHIND_COMPONENT.get(self.component, self.component))
 
     @property
     def store(self) -> str:
         """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
-        has_sets = self.led == SHARDED_STORE
-        return f"{self.led}-{self.set_number}" if has_sets else self.led
+        has_sets = self.led_component == SHARDED_STORE
+        return f"{self.led_component}-{self.set_number}" if has_sets else self.led_component
 
     @property
-    def reverted(self) -> int | None:
+    def reverted_at(self) -> int | None:
         """When the last of the round's faults was reverted (ns), None if the timeline has no such event."""
-        return max((event.at for event in self.faults("reverted")), default=None)
+        return max((event.at for event in self.fault_events("reverted")), default=None)
 
     @property
     def undone_at(self) -> int | None:
@@ -198,9 +198,9 @@ class Round:
         """
         if (until := self.settings.get("held_until")) is None:
             return None
-        return min([int(until), *(event.at for event in self.faults("reverted"))])
+        return min([int(until), *(event.at for event in self.fault_events("reverted"))])
 
-    def faults(self, event: str) -> list[Event]:
+    def fault_events(self, event: str) -> list[Event]:
         """Return fault events by name, in order of time."""
         return [known for known in self.events if known.kind == "fault" and known.data.get("event") == event]
 
@@ -229,7 +229,7 @@ class Round:
         products = which.split(",")
         return [store for store in written if store.partition("-")[0] in products]
 
-    def named(self, template: str) -> str:
+    def fill_placeholders(self, template: str) -> str:
         """Fill in `{store}`, `{component}` and `{set}` in a path of promises.yaml."""
         return template.format(store=self.store, component=self.component, set=self.set_number)
 
@@ -238,28 +238,28 @@ class Round:
         """Return the paths with at least one recorded operation."""
         return list(self._by_path)
 
-    def on(self, path: str) -> list[Operation]:
+    def operations_on(self, path: str) -> list[Operation]:
         """Return a path's operations in the order of their start."""
         return self._by_path.get(path, [])
 
     @cached_property
     def _by_path(self) -> dict[str, list[Operation]]:
-        return by_path(self.operations)
+        return group_by_path(self.operations)
 
     @cached_property
     def clients(self) -> dict[str, Client]:
         """The probers, stock clients and Locust by path. They decide availability, while `written` decides loss."""
         paths = self.settings.get("paths", {})
-        return gathered(
+        return build_clients(
             paths, self.operations, self.applications, self.load or (), self.excused, arrives=bool(self.arrivals)
         )
 
-    def users_of(self, path: str) -> list[Client]:
+    def clients_for(self, path: str) -> list[Client]:
         """Return the clients that a promise about this path covers; for logins, that includes Locust."""
         own = self.clients.get(path, Client(path, []))
         return [own, self.clients[LOCUST_PATH]] if path == "login" and LOCUST_PATH in self.clients else [own]
 
-    def lacks(self, *needs: str) -> str:
+    def why_unusable(self, *needs: str) -> str:
         """Return why the round cannot be judged: a needed file is unusable, or t0 is unknown. Empty if it can."""
         if problems := [self.problems[name] for name in (ROUND, *needs) if name in self.problems]:
             return "; ".join(dict.fromkeys(problems))

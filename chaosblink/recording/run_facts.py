@@ -35,7 +35,7 @@ class RunFacts(TypedDict, total=False):
     wall: str  # when it began, in ISO 8601
     monotonic_ns: int  # the same moment on the clock of the recordings
     duration_s: float
-    records: list[str]  # which of `files.ADDED` its rounds have
+    records: list[str]  # which of `files.OPTIONAL_RECORDINGS` its rounds have
     rates: dict[str, Any]  # how often the clients probe, and how much load they send
     experiments_offered: int
     machine: dict[str, Any]

@@ -56,7 +56,7 @@ class Figure:
         return self.outage_rule == WITH_HELD
 
     @property
-    def known(self) -> list[float]:
+    def measured_values(self) -> list[float]:
         """The rounds that have a figure."""
         return [value for value in self.rounds if value is not None]
 
@@ -68,7 +68,7 @@ class Figure:
     @property
     def is_time(self) -> bool:
         """Whether it is a time that rounds have measured, and not one that follows from the settings."""
-        return self.sampled and bool(self.known) and self.is_in_ms
+        return self.sampled and bool(self.measured_values) and self.is_in_ms
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,10 +153,10 @@ class Snapshot:
         """The stated load in requests a second, also for the releases that stored it only in words."""
         if self.offered is not None:
             return self.offered
-        return rate_in(self.rates.get("Locust users", ""), self.capacity) or None
+        return lowest_rate_in_words(self.rates.get("Locust users", ""), self.capacity) or None
 
 
-def rate_in(load: str, capacity: float | None = None) -> float:
+def lowest_rate_in_words(load: str, capacity: float | None = None) -> float:
     """Return the lowest requests a second in the words for a load, or 0. A share counts only with its `capacity`."""
     rates = []
     for number, unit in _AMOUNT_OF_LOAD.findall(load):
@@ -175,12 +175,12 @@ def headline_of(verdicts: Iterable[str]) -> str:
     return next((word for verdict, word in words.items() if verdict in present), "UNKNOWN")
 
 
-def other_rates(old: dict[str, str], new: dict[str, str]) -> list[str]:
+def names_of_changed_rates(old: dict[str, str], new: dict[str, str]) -> list[str]:
     """Name the rates that both runs recorded and that differ."""
     return [name for name in new if name in old and old[name] != new[name]]
 
 
-def started(wall: str) -> float:
+def epoch_seconds(wall: str) -> float:
     """Return a run's start in seconds since the epoch, whatever its time zone; 0 if it was not recorded."""
     try:
         return datetime.fromisoformat(wall).timestamp()
@@ -188,7 +188,7 @@ def started(wall: str) -> float:
         return 0.0
 
 
-def other_versions(old: dict[str, str], new: dict[str, str]) -> list[str]:
+def servers_with_changed_version(old: dict[str, str], new: dict[str, str]) -> list[str]:
     """Name the servers whose version differs; adding or removing one that reports no version changes none."""
     return [name for name in sorted(old | new) if old.get(name, NO_VERSION) != new.get(name, NO_VERSION)]
 

@@ -18,24 +18,26 @@ from math import inf
 from chaosblink.history import STOCK_ID_PREFIX, FinalRead, Operation, store_of
 
 
-def is_stock(op: Operation) -> bool:
+def has_stock_id(op: Operation) -> bool:
     """Return whether a stock client stored this write under its id."""
     return op.id.startswith(STOCK_ID_PREFIX)
 
 
-def looked_for(applications: Iterable[Operation], stock_reads: list[FinalRead]) -> list[Operation]:
+def writes_to_verify(applications: Iterable[Operation], stock_reads: list[FinalRead]) -> list[Operation]:
     """Return the acknowledged writes that must be in `stock_reads`; all of them for a store that was not read."""
     read_at = {read.store: read.at for read in stock_reads}
-    acknowledged = (op for op in applications if op.outcome == "ok" and is_stock(op))
+    acknowledged = (op for op in applications if op.outcome == "ok" and has_stock_id(op))
     return [op for op in acknowledged if op.end <= read_at.get(store_of(op.path), inf)]
 
 
-def not_looked_for(applications: Iterable[Operation]) -> Counter[str]:
+def count_unverifiable_writes(applications: Iterable[Operation]) -> Counter[str]:
     """Count by path the acknowledged writes that have no id, and so cannot be found on a server."""
-    return Counter(op.path for op in applications if op.outcome == "ok" and not is_stock(op))
+    return Counter(op.path for op in applications if op.outcome == "ok" and not has_stock_id(op))
 
 
-def merged(reads: list[FinalRead], stock_reads: list[FinalRead], wanted: list[Operation]) -> list[FinalRead]:
+def merge_into_final_reads(
+    reads: list[FinalRead], stock_reads: list[FinalRead], wanted: list[Operation]
+) -> list[FinalRead]:
     """Return the final reads, each extended by the `wanted` writes that its server holds.
 
     A read becomes incomplete if the stock clients' writes could not be read on its server.

@@ -31,7 +31,7 @@ def asked_file(run: Path) -> Path | None:
     return run / ASKED_PROMISES if (run / ASKED_PROMISES).exists() else None
 
 
-def asked_from(run: Path) -> str:
+def source_of_asked(run: Path) -> str:
     """Return the name of the user's file from which the other promises came; empty if the run's own apply."""
     file = asked_file(run)
     return str(text_files.read_json(file)["source"]) if file else ""
@@ -56,7 +56,7 @@ def _write(file: Path, content: Mapping[str, Any]) -> None:
     text_files.write_text(file, json.dumps(content, indent=1, ensure_ascii=False) + "\n")
 
 
-def upgraded(entry: Entry) -> dict[str, Any]:
+def upgrade_entry(entry: Entry) -> dict[str, Any]:
     """Return a stored promise with the two fields that earlier releases lack.
 
     They used the bound for a cluster on plain hosts too. They named the setting behind a bound only at the start of the

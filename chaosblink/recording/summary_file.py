@@ -25,20 +25,20 @@ def write(run: Path, summary: Any) -> None:
 
 def read(run: Path, record: type[T]) -> T:
     """Return the summary that any release has written."""
-    return msgspec.convert(with_flags(text_files.read_json(run / SUMMARY)), record)
+    return msgspec.convert(add_missing_flags(text_files.read_json(run / SUMMARY)), record)
 
 
-def with_flags(stored: Any) -> Any:
+def add_missing_flags(stored: Any) -> Any:
     """Return a summary, or any part of it, with two flags added to each cell of its table of faults.
 
     Early releases had no flags, and stored only the words `not measured` and `no limit`. Stored flags stay.
     """
     if isinstance(stored, list):
-        return [*map(with_flags, stored)]
+        return [*map(add_missing_flags, stored)]
     if not isinstance(stored, dict):
         return stored
     is_cell = {"measured", "promised", "verdict"} <= stored.keys()
     if is_cell:
         shown = stored.get("figure") or stored["measured"]
         return {"is_measured": shown != "not measured", "is_unlimited": stored.get("limit") == "no limit"} | stored
-    return {key: with_flags(value) for key, value in stored.items()}
+    return {key: add_missing_flags(value) for key, value in stored.items()}

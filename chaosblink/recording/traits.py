@@ -18,7 +18,7 @@ from typing import Any, Literal
 from chaosblink.history import Event
 from chaosblink.system import plugins
 
-RECORDED = ("removes", "sudden", "planned", "hangs", "freezes", "silent")
+TRAITS_IN_TIMELINE = ("removes", "sudden", "planned", "hangs", "freezes", "silent")
 """The traits that a round's timeline keeps, because a report cannot import the fault."""
 
 
@@ -84,7 +84,7 @@ class Traits:
     """The value of `allow --also` that it needs in a user's cluster."""
 
 
-def declared(fault: str) -> Traits | None:
+def declared_traits(fault: str) -> Traits | None:
     """Return a fault's traits; None if its class declares none, or it is not installed."""
     if fault not in plugins.installed("faults"):
         return None
@@ -92,54 +92,54 @@ def declared(fault: str) -> Traits | None:
     return own_attributes.get("traits")
 
 
-def of(fault: str) -> Traits:
+def of_fault(fault: str) -> Traits:
     """Return a fault's traits, or else the defaults."""
-    return declared(fault) or Traits()
+    return declared_traits(fault) or Traits()
 
 
-def of_engine() -> dict[str, Traits]:
+def of_builtin_faults() -> dict[str, Traits]:
     """Return the traits of the engine's own faults, in order of name. It is slow: they import Kubernetes' client."""
     entry_points = sorted(plugins.installed("faults").items())
-    return {name: of(name) for name, entry_point in entry_points if entry_point.module.startswith("chaosblink.")}
+    return {name: of_fault(name) for name, entry_point in entry_points if entry_point.module.startswith("chaosblink.")}
 
 
-def of_agents() -> list[str]:
+def faults_injected_by_agents() -> list[str]:
     """Return the faults that a node's agent injects."""
-    return [name for name, traits in of_engine().items() if traits.by_agents]
+    return [name for name, traits in of_builtin_faults().items() if traits.by_agents]
 
 
-def rights() -> dict[str, str]:
+def required_rights() -> dict[str, str]:
     """Return the faults that need a value of `allow --also`, and that value."""
-    return {name: traits.right for name, traits in of_engine().items() if traits.right}
+    return {name: traits.right for name, traits in of_builtin_faults().items() if traits.right}
 
 
 def holds_down(fault: str, arguments: Mapping[str, Any]) -> bool:
     """Return whether a fault with these arguments keeps its victims dead until it ends."""
-    return bool(arguments.get("stays_down")) or of(fault).holds_down
+    return bool(arguments.get("stays_down")) or of_fault(fault).holds_down
 
 
-def at_a_stage(fault: str) -> dict[str, Any]:
+def staged_arguments(fault: str) -> dict[str, Any]:
     """Return the arguments of a fault in an experiment that waits for a stage of the failover."""
-    return dict(of(fault).staged or {})
+    return dict(of_fault(fault).staged or {})
 
 
-def for_timeline(fault: str) -> dict[str, Any]:
+def timeline_data(fault: str) -> dict[str, Any]:
     """Return the data that tells a report about a fault; empty if it declares no traits."""
-    traits = declared(fault)
+    traits = declared_traits(fault)
     return _as_event_data(traits) if traits else {}
 
 
-def traits_of(bitten: Event) -> Traits:
+def traits_in_event(bitten: Event) -> Traits:
     """Return the traits of the fault that took effect in this event of a loaded round."""
-    return _recorded(bitten) or Traits()
+    return _stored_traits(bitten) or Traits()
 
 
-def filled_in(events: Iterable[Event]) -> list[Event]:
+def add_missing_traits(events: Iterable[Event]) -> list[Event]:
     """Return a timeline in which every fault that took effect has traits. Early releases recorded only its name."""
 
     def upgraded(event: Event) -> Event:
         took_effect = event.kind == "fault" and event.data.get("event") == "bitten"
-        if not took_effect or _recorded(event):
+        if not took_effect or _stored_traits(event):
             return event
         implied = _implied_by(str(event.data.get("fault")))
         return replace(event, data=event.data | _as_event_data(implied))
@@ -148,10 +148,10 @@ def filled_in(events: Iterable[Event]) -> list[Event]:
 
 
 def _as_event_data(traits: Traits) -> dict[str, Any]:
-    return {"traits": {name: getattr(traits, name) for name in RECORDED}}
+    return {"traits": {name: getattr(traits, name) for name in TRAITS_IN_TIMELINE}}
 
 
-def _recorded(bitten: Event) -> Traits | None:
+def _stored_traits(bitten: Event) -> Traits | None:
     import msgspec  # the programs that only inject a fault do not need it
 
     try:

@@ -13,16 +13,16 @@ from itertools import takewhile
 from math import inf
 
 from chaosblink.history import PATIENT_DIRECT, Operation, client_kind_of, store_of
-from chaosblink.recording.clients import by_path
-from chaosblink.recording.round_facts import Unseen
+from chaosblink.recording.clients import group_by_path
+from chaosblink.recording.round_facts import UnseenStore
 
 
-def locked_out(operations: list[Operation], unseen: Mapping[str, Unseen]) -> frozenset[str]:
+def ids_after_lockout(operations: list[Operation], unseen: Mapping[str, UnseenStore]) -> frozenset[str]:
     """Return the ids of the operations since a store began to refuse one of our clients for good."""
     ids: set[str] = set()
     for component, facts in unseen.items():
         own = [op for op in operations if _component(op) == component]
-        final_failures = [op for of_path in by_path(own).values() for op in _final_failures(of_path)]
+        final_failures = [op for of_path in group_by_path(own).values() for op in _final_failures(of_path)]
         refusals = [op for op in final_failures if op.reason in facts.get("errors", ())]
         locked_out_at = min((op.start for op in refusals), default=inf)
         ids |= {op.id for op in own if op.end > locked_out_at}
@@ -34,7 +34,7 @@ def _final_failures(operations: list[Operation]) -> list[Operation]:
     return list(takewhile(lambda op: op.outcome != "ok", reversed(operations)))
 
 
-def without_bypasses(writes: list[Operation], unseen: Mapping[str, Unseen], t0: int) -> list[Operation]:
+def discount_bypassing_writes(writes: list[Operation], unseen: Mapping[str, UnseenStore], t0: int) -> list[Operation]:
     """Return the writes, with those marked as unknown that bypassed the service of a store which has moved.
 
     One of our clients connects to the servers directly, and so keeps writing to the old ones after the maintenance has

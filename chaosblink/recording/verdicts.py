@@ -8,22 +8,18 @@ every output then uses. Conformance tests and the user's own tests get a `Verdic
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, fields, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field, fields
 from enum import Enum
 from math import isfinite
-from pathlib import Path
 from typing import Any, Final, Literal
 
 import msgspec
 
 from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.recording.files import ROUND
-from chaosblink.system import text_files
 
-SUITES, TESTS = "conformance", "tests"
+CONFORMANCE_LABEL, OWN_TESTS_LABEL = "conformance", "tests"
 """The `experiment` of a conformance test, and the `component` of one of the user's own tests."""
 
 Judgement = Literal["pass", "fail", "unknown", "not run", "not timed"]
@@ -36,13 +32,13 @@ NOT_TIMED: Final = "not timed"
 NOT_KEPT: tuple[Judgement, ...] = (FAIL, UNKNOWN, NOT_TIMED)
 WORST_FIRST: tuple[Judgement, ...] = (*NOT_KEPT, NOT_RUN, PASS)
 """The order in which the results of rounds decide a verdict: a pass needs all of them."""
-ORDER: tuple[str, ...] = (*NOT_KEPT, PASS, NOT_RUN)
+DISPLAY_ORDER: tuple[str, ...] = (*NOT_KEPT, PASS, NOT_RUN)
 """The order in which readers need to see verdicts."""
 
 
-def worst_word(*words: str) -> str:
-    """Return the first of these words in ORDER."""
-    return min(words, key=ORDER.index, default=NOT_RUN)
+def worst_judgement(*words: str) -> str:
+    """Return the first of these words in DISPLAY_ORDER."""
+    return min(words, key=DISPLAY_ORDER.index, default=NOT_RUN)
 
 
 class ErrorCount(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -136,7 +132,7 @@ class Measured:
 
 
 @dataclass(frozen=True, slots=True)
-class Terms:
+class PromiseTerms:
     """What a verdict's promise is about. These are stored with the promise, and not with the verdict."""
 
     checker: str = ""
@@ -176,7 +172,7 @@ class Verdict:
     """How long a test took; None for a promise, because each round serves all promises."""
     facts: list[StoredFact] = field(default_factory=list)
     """What `why` says, as fields."""
-    terms: Terms = field(default=Terms(), compare=False)
+    terms: PromiseTerms = field(default=PromiseTerms(), compare=False)
 
     @classmethod
     def without_figures(cls, experiment: str, promise: str, sentence: str, verdict: Judgement, why: str) -> Verdict:
@@ -242,7 +238,7 @@ class Verdict:
     def is_conformance(self) -> bool:
         """Whether it is that of a conformance test. A user's experiment of that name has rounds."""
         cites_a_round = ROUND in str(self.evidence)
-        return self.experiment == SUITES and not cites_a_round
+        return self.experiment == CONFORMANCE_LABEL and not cites_a_round
 
     @property
     def is_for_other_platforms(self) -> bool:
@@ -263,120 +259,3 @@ class Verdict:
         entry = {each.name: getattr(self, each.name) for each in fields(self) if each.name != "terms"}
         facts = msgspec.to_builtins([fact for fact in self.facts if not fact.is_inferred])
         return entry | {"measured": self.measured.to_json(), "facts": facts}
-
-
-def write(file: Path, verdicts: Iterable[Verdict]) -> None:
-    """Write a file of verdicts."""
-    text_files.write_text(file, json.dumps([each.to_json() for each in verdicts], indent=1, ensure_ascii=False) + "\n")
-
-
-def read(file: Path) -> list[Verdict]:
-    """Return the verdicts in a file; OSError, ValueError or TypeError if it is missing or damaged."""
-    return [*map(from_json, json.loads(file.read_text(encoding="utf-8")))]
-
-
-def read_if_there(file: Path) -> list[Verdict]:
-    """Return the verdicts in a file, or none without it; FileError or TypeError if it is damaged."""
-    return [*map(from_json, text_files.read_json(file))] if file.exists() else []
-
-
-def read_failures(file: Path) -> list[Verdict]:
-    """Return the broken promises in a file; none if it is missing or damaged."""
-    try:
-        return [from_json(entry) for entry in entries_if_sound(file) if entry.get("verdict") == FAIL]
-    except TypeError:
-        return []
-
-
-def from_json(entry: Mapping[str, Any]) -> Verdict:
-    """Return an entry of any release as today's verdict; TypeError if it lacks a key or has a foreign one.
-
-    A null counts as empty, and a word that we do not know as unknown. Early releases stored no facts, so these are
-    parsed from the reason.
-    """
-    Verdict(**entry)  # checks the keys
-    texts = ("experiment", "promise", "sentence", "component", "unit", "why", "reproduce")
-    upgraded: dict[str, Any] = {name: str(entry[name] or "") for name in texts}
-    upgraded |= {
-        "measured": _measured(entry["measured"] or {}),
-        "verdict": _word(entry),
-        "evidence": [*map(str, entry["evidence"] or ())],
-        "not_counted": entry.get("not_counted") or {},
-        "facts": [*map(StoredFact.from_json, entry.get("facts") or ())] or _facts_in(upgraded["why"]),
-        "terms": Terms(),
-    }
-    return Verdict(**{**entry, **upgraded})
-
-
-def _word(entry: Mapping[str, Any]) -> str:
-    word = str(entry.get("verdict"))
-    return word if word in ORDER else UNKNOWN
-
-
-def _measured(entry: Mapping[str, Any]) -> Measured:
-    known: dict[str, Any] = {"n": None}
-    known |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
-    harm = Harm(**entry["harm"]) if entry.get("harm") else None
-    return replace(Measured(**known), rounds=known.get("rounds") or [], harm=harm)
-
-
-# These patterns match the wording of released versions, and must never change.
-_FOR_OTHER_PLATFORMS = re.compile(
-    r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp"
-)
-_REASON_OF_ROUND = re.compile(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)")  # `round 1: ...; round 2: ...`
-_LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")  # `3 lost`, but not `0 of 9 lost`
-
-
-def _facts_in(why: str) -> list[StoredFact]:
-    """Return the facts that can be parsed from the reason of an early release's verdict."""
-    if _FOR_OTHER_PLATFORMS.match(why):
-        return [StoredFact(what="does_not_apply", text=why, is_inferred=True)]
-    facts = []
-    for number, text in _REASON_OF_ROUND.findall(why):
-        needed_undo = "returned only after we undid" in text
-        facts.append(StoredFact(round=int(number), what="note", text=text, needed_undo=needed_undo, is_inferred=True))
-    return facts
-
-
-def says_lost(why: str) -> bool:
-    """Return whether the reason of an early release's verdict, which has no facts, reports lost writes."""
-    return bool(_LOST.search(why))
-
-
-def entries_if_sound(file: Path) -> list[dict[str, Any]]:
-    """Return a file's entries as they are stored; none if it is missing or damaged."""
-    try:
-        return msgspec.json.decode(file.read_bytes(), type=list[dict[str, Any]])
-    except (OSError, msgspec.DecodeError):
-        return []
-
-
-# `combine` copies entries as they are, so that an incomplete one fails the combined run as it failed its shard.
-
-
-def keys_in(file: Path) -> list[str]:
-    """Return each `experiment/promise` in a file, or none without it; FileError if it is damaged."""
-    return [f"{entry.get('experiment')}/{entry['promise']}" for entry in _entries(file)]
-
-
-def concatenate(files: Iterable[Path], into: Path) -> None:
-    """Write the entries of several files into one."""
-    text_files.write_text(into, json.dumps([entry for file in files for entry in _entries(file)], indent=1) + "\n")
-
-
-def merge_tests(files: Iterable[Path], into: Path) -> None:
-    """Write each conformance test of several files once, with its worst verdict."""
-    worst: dict[str, dict[str, Any]] = {}
-    for entry in (entry for file in files for entry in _entries(file)):
-        test = entry["promise"]
-        if test not in worst or ORDER.index(_word(entry)) < ORDER.index(_word(worst[test])):
-            worst[test] = entry
-    text_files.write_text(into, json.dumps([*worst.values()], indent=1) + "\n")
-
-
-def _entries(file: Path) -> list[dict[str, Any]]:
-    entries = text_files.read_json(file) if file.exists() else []
-    if not isinstance(entries, list) or not all(isinstance(each, dict) and "promise" in each for each in entries):
-        raise text_files.FileError(f"{file} is not a list of verdicts: restore it")
-    return entries

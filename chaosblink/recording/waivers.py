@@ -16,7 +16,7 @@ import msgspec
 
 from chaosblink.system import scalars
 
-LONGEST_TEXT = 300
+MAX_TEXT_LENGTH = 300
 """The most characters in a reason, a name or a note, which must fit into the box on the report's first page."""
 
 
@@ -48,7 +48,7 @@ class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
 
     promise: str | tuple[str, ...]
     until: date
-    reason: Annotated[str, msgspec.Meta(max_length=LONGEST_TEXT)]
+    reason: Annotated[str, msgspec.Meta(max_length=MAX_TEXT_LENGTH)]
     verdict: Literal["fail", "unknown"] = "fail"
     ceiling: int | float | str | None = None
     """The worst figure that a round may have: a number in the promise's unit, or a duration such as `7s`.
@@ -79,6 +79,6 @@ class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         return any(waiver.covers(key) for waiver in self.waivers)
 
 
-def is_text(character: str) -> bool:
+def is_safe_to_print(character: str) -> bool:
     """Return whether a character is safe to print. No-break spaces and the joiners in names and emoji are."""
     return character.isprintable() or unicodedata.category(character) == "Zs" or character in "\u200c\u200d"

@@ -12,17 +12,21 @@ from statistics import median
 from typing import NamedTuple
 
 from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
-from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, Tally
-from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, names, seconds
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, R, RoundDowntime
-from chaosblink.judgement.impact.fault import ApplicationImpact, DataImpact
-from chaosblink.judgement.impact.service import (
-    NO_FAILED_LOGINS,
-    LoginImpact,
-    OutageTime,
-    WriteImpact,
+from chaosblink.judgement.checkers.facts import BACK_ONLY_AFTER_UNDO, format_duration, join_names
+from chaosblink.judgement.checkers.server_copies import BY_DIRECT_WRITER, THROUGH_SERVICE, WriteTally
+from chaosblink.judgement.impact.applications import ApplicationImpact
+from chaosblink.judgement.impact.downtime import (
+    AFTER_HEAL_CHECKER,
+    EACH_OUTAGE_CHECKER,
+    Downtime,
+    RoundDowntime,
+    RoundT,
 )
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict, worst_word
+from chaosblink.judgement.impact.logins import LoginImpact
+from chaosblink.judgement.impact.service import NO_FAILED_LOGINS_CHECKER, OutageTime
+from chaosblink.judgement.impact.stored_data import DataImpact
+from chaosblink.judgement.impact.writes import WriteImpact
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict, worst_judgement
 from chaosblink.report.rounds.outages import AFTER
 from chaosblink.report.wording import counted, in_rounds
 
@@ -30,7 +34,7 @@ Numbers = dict[str, float | None]
 
 NOT_MEASURED, NOTHING, NO_LIMIT = "not measured", "nothing", "no limit"
 _KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
-_WAYS = {AS_CLIENTS: "through the service", DIRECTLY: "sent straight to a server"}
+_WAYS = {THROUGH_SERVICE: "through the service", BY_DIRECT_WRITER: "sent straight to a server"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,12 +75,12 @@ def _time_figure(ms: float | None, ended: bool = True) -> str:
     """Return `4.2 s`, `over 60 s`, `none` or `not measured`."""
     if not ms:
         return NOT_MEASURED if ms is None else "none"
-    return seconds(ms) if ended else f"over {seconds(ms)}"
+    return format_duration(ms) if ended else f"over {format_duration(ms)}"
 
 
 def _promised_time(time: OutageTime, if_no_failure: str) -> str:
     if time.bound:
-        return seconds(time.bound) + AFTER.get(time.checker, "")
+        return format_duration(time.bound) + AFTER.get(time.checker, "")
     return if_no_failure if time.allows_no_failure else NOTHING
 
 
@@ -84,10 +88,15 @@ def _limit(time: OutageTime, clients: str) -> _Limit:
     if time.bound:
         if remark := _why_judged_otherwise(time, time.bound, clients):
             return _Limit(remarks=(remark,))
-        is_about_whole = time.checker not in AFTER or (time.checker == EACH and time.limited_ms == time.ms)
+        is_about_whole = time.checker not in AFTER or (
+            time.checker == EACH_OUTAGE_CHECKER and time.limited_ms == time.ms
+        )
         if is_about_whole or time.limited_ms is None:
-            return _Limit(seconds(time.bound))
-        part = f"{clients} down{AFTER[time.checker]}: {seconds(time.limited_ms)} (limit {seconds(time.bound)})"
+            return _Limit(format_duration(time.bound))
+        part = (
+            f"{clients} down{AFTER[time.checker]}: "
+            f"{format_duration(time.limited_ms)} (limit {format_duration(time.bound)})"
+        )
         return _Limit(remarks=(part,))
     if not time.ms:
         return _Limit()
@@ -99,8 +108,8 @@ def _limit(time: OutageTime, clients: str) -> _Limit:
 def _why_judged_otherwise(time: OutageTime, bound: float, clients: str) -> str:
     """Explain a verdict that the outage and its limit alone would not give; empty for any other."""
     limited_ms, judged_ms = time.limited_ms or 0, time.judged_ms or 0
-    took, limit = seconds(judged_ms) + AFTER.get(time.checker, ""), f"(limit {seconds(bound)})"
-    if limited_ms <= bound < judged_ms or (time.checker == AFTER_HEAL and 0 < (time.ms or 0) < judged_ms):
+    took, limit = format_duration(judged_ms) + AFTER.get(time.checker, ""), f"(limit {format_duration(bound)})"
+    if limited_ms <= bound < judged_ms or (time.checker == AFTER_HEAL_CHECKER and 0 < (time.ms or 0) < judged_ms):
         return f"{clients} needed {took} to recover for good {limit}"
     if time.by_older_rule and judged_ms <= bound < limited_ms:
         return f"judged as {took} {limit}, because the BlinkChaos of this run ignored {clients} that only had to wait"
@@ -110,7 +119,7 @@ def _why_judged_otherwise(time: OutageTime, bound: float, clients: str) -> str:
 def _older_figure(time: OutageTime) -> Iterator[str]:
     """Explain why a stored run's promise has another figure than the cell."""
     if time.by_older_rule and time.judged_ms is not None and abs(time.judged_ms - (time.limited_ms or 0)) >= 100:
-        yield f"{seconds(time.judged_ms)} by the older rule that judged this run, which counts only failures"
+        yield f"{format_duration(time.judged_ms)} by the older rule that judged this run, which counts only failures"
 
 
 # Writes
@@ -155,13 +164,19 @@ def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
 def _remarks_on_writers(writes: WriteImpact) -> Iterator[str]:
     yield from (f"writes {how}" for how in writes.worse)
     if writes.prober_needed_undo or writes.library_needed_undo:
-        yield f"{'service' if writes.prober_needed_undo else 'a client library'} {ONLY_AFTER_UNDO}"
+        yield f"{'service' if writes.prober_needed_undo else 'a client library'} {BACK_ONLY_AFTER_UNDO}"
     elif writes.needs_victims:
         yield "writes need the servers that were hit"
     if late := writes.late_library:
-        yield f"a client library needed {seconds(late.worst)}" if late.worst else "a client library did not recover"
+        yield (
+            f"a client library needed {format_duration(late.worst)}"
+            if late.worst
+            else "a client library did not recover"
+        )
     if library := writes.unlimited_library:
-        yield f"the client library {client_kind_of(library.path)} was down for {seconds(library.ms)} ({NO_LIMIT})"
+        yield (
+            f"the client library {client_kind_of(library.path)} was down for {format_duration(library.ms)} ({NO_LIMIT})"
+        )
 
 
 def _write_details(writes: WriteImpact) -> Iterator[str]:
@@ -169,34 +184,34 @@ def _write_details(writes: WriteImpact) -> Iterator[str]:
         yield from _about_other_rounds(writes.downtime, worst)
         yield from _about_worst_round(writes.downtime, worst)
         if (not_counted_ms := max((each.ms for each in writes.downtime.not_counted), default=0)) > worst.ms:
-            yield f"{seconds(not_counted_ms)} in a round that did not count"
+            yield f"{format_duration(not_counted_ms)} in a round that did not count"
     if writes.other_store_ms > (writes.time.ms or 0):
-        yield f"another store: {seconds(writes.other_store_ms)}"
+        yield f"another store: {format_duration(writes.other_store_ms)}"
 
 
-def _about_other_rounds(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterator[str]:
+def _about_other_rounds(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
     """Yield how often writes never returned, or else the median. A median of restarts and failovers means nothing."""
     rounds = downtime.rounds
     are_alike = len({each.round.only_restarted for each in rounds}) == 1
-    middle = seconds(median(each.ms for each in rounds))
+    middle = format_duration(median(each.ms for each in rounds))
     if never_back := sum(each.outage.down_at_end for each in rounds):
         yield f"down until the end {in_rounds(never_back, len(rounds))}"
-    elif are_alike and middle != seconds(worst.ms):
+    elif are_alike and middle != format_duration(worst.ms):
         yield f"median {middle}"
 
 
-def _about_worst_round(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterator[str]:
+def _about_worst_round(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
     """Yield the shape of its outage, unless that was one interruption from the fault on."""
     spans = worst.outage.spans
     start_ms, end_ms = spans[0] if spans else (0, 0)
-    if downtime.checker == EACH and len(spans) > 1:
-        yield f"{len(spans)} interruptions of up to {seconds(worst.outage.longest_ms)}"
+    if downtime.checker == EACH_OUTAGE_CHECKER and len(spans) > 1:
+        yield f"{len(spans)} interruptions of up to {format_duration(worst.outage.longest_ms)}"
     elif len(spans) > 1:
-        yield f"back after {seconds(end_ms)}, then failed again"
+        yield f"back after {format_duration(end_ms)}, then failed again"
     elif start_ms >= 1000:
-        yield f"starting {seconds(start_ms)} after the fault"
-    if downtime.checker == AFTER_HEAL and (late_ms := downtime.judged_ms) is not None:
-        yield f"back {seconds(late_ms)} after the fault ended" if late_ms else "back before the fault ended"
+        yield f"starting {format_duration(start_ms)} after the fault"
+    if downtime.checker == AFTER_HEAL_CHECKER and (late_ms := downtime.judged_ms) is not None:
+        yield f"back {format_duration(late_ms)} after the fault ended" if late_ms else "back before the fault ended"
 
 
 # Logins
@@ -205,8 +220,8 @@ def _about_worst_round(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterat
 def logins_cell(logins: LoginImpact) -> Cell:
     """Word how many logins failed in all rounds, and the worst round's time without logins."""
     time, limit = logins.time, _limit(logins.time, "logins")
-    early = logins.probed.in_flight if time.checker == NO_FAILED_LOGINS else 0
-    aftermath = [*logins.worse, *([ONLY_AFTER_UNDO] if logins.needed_undo else [])]
+    early = logins.probed.in_flight if time.checker == NO_FAILED_LOGINS_CHECKER else 0
+    aftermath = [*logins.worse, *([BACK_ONLY_AFTER_UNDO] if logins.needed_undo else [])]
     return Cell(
         measured=_failed_share(logins),
         promised=_promised_time(time, "no new login fails"),
@@ -235,7 +250,7 @@ def _login_numbers(logins: LoginImpact) -> Numbers:
     numbers |= {"locust_tried": load.tried, "locust_failed": load.failed} if load.tried else {}
     numbers |= {} if time.ms is None else {"down": time.ms}
     numbers |= {} if logins.never_back is None else {"never_back": logins.never_back, "slowest": logins.slowest_ms}
-    if logins.promise and time.checker != NO_FAILED_LOGINS:
+    if logins.promise and time.checker != NO_FAILED_LOGINS_CHECKER:
         numbers |= {"worst": logins.promise.worst, "promised": time.bound, "judged": time.judged_ms}
     return numbers
 
@@ -243,7 +258,9 @@ def _login_numbers(logins: LoginImpact) -> Numbers:
 def _failures(logins: LoginImpact) -> Iterator[str]:
     clients, promise = {"logins": logins.probed, "requests of the background load": logins.background}, logins.promise
     if shares := [f"{each.failed:,} of {each.tried:,} {what}" for what, each in clients.items() if each.failed]:
-        in_flight = promise and promise.checker == NO_FAILED_LOGINS and promise.verdict == PASS and not promise.worst
+        in_flight = (
+            promise and promise.checker == NO_FAILED_LOGINS_CHECKER and promise.verdict == PASS and not promise.worst
+        )
         yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if in_flight else ''}"
     elif logins.time.ms:
         yield "logins had to wait, but none failed"
@@ -284,7 +301,7 @@ def data_cell(data: DataImpact) -> Cell:
 def allowed_loss(promise: Verdict) -> str:
     """Say what a promise allows to be lost: nothing, or what was written shortly before or after the fault."""
     side = promise.unit.partition(" ")[2] or "of an interruption"
-    return f"only within {seconds(promise.bound)} {side}" if promise.bound else "none"
+    return f"only within {format_duration(promise.bound)} {side}" if promise.bound else "none"
 
 
 def with_loss(cell: Cell, lost: float, promise: Verdict | None, only_confirmed: bool = False) -> Cell:
@@ -315,17 +332,17 @@ def _with_unchecked_writes(cell: Cell, by_path: dict[str, int]) -> Cell:
     beside = f"; {count:,} not checked"
     figure, figures = cell.figure and cell.figure + beside, cell.figures | {"not_looked_for": count}
     cell = replace(cell, measured=cell.measured + beside, figure=figure, figures=figures)
-    return cell.with_remarks(f"we could not check whether the writes of {names(sorted(by_path))} survived")
+    return cell.with_remarks(f"we could not check whether the writes of {join_names(sorted(by_path))} survived")
 
 
 def _data_details(data: DataImpact) -> Iterator[str]:
     if data.kinds:
         yield from (f"{name}: {_lost_share(data.kinds.get(kind))}" for kind, name in _KINDS_OF_WRITES.items())
-    if data.ways.keys() - {AS_CLIENTS}:
+    if data.ways.keys() - {THROUGH_SERVICE}:
         yield from (f"{count:,} {_WAYS.get(way, way)}" for way, count in data.ways.items())
 
 
-def _lost_share(tally: Tally | None) -> str:
+def _lost_share(tally: WriteTally | None) -> str:
     if tally is None or tally.lost is None:
         return "not read" if tally else "not tested"
     waited = "" if tally.waited_ms is None else f", which waited for up to {tally.waited_ms / 1000:.1f} s"
@@ -351,12 +368,12 @@ class ApplicationRow:
     @property
     def verdict(self) -> str:
         """The worse verdict of its two cells."""
-        return worst_word(self.service.verdict, self.data.verdict)
+        return worst_judgement(self.service.verdict, self.data.verdict)
 
 
 def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow:
     """Word an application's row. `rate` is the requests a second that it got, or empty."""
-    aftermath = [*application.after.worse, *([ONLY_AFTER_UNDO] if application.after.needed_undo else [])]
+    aftermath = [*application.after.worse, *([BACK_ONLY_AFTER_UNDO] if application.after.needed_undo else [])]
     details, remarks = [f"at {rate} requests a second"] if rate else [], [f"it {how}" for how in aftermath]
     if bound := application.time.bound:
         details += _older_figure(application.time)
@@ -376,9 +393,11 @@ def _application_service(application: ApplicationImpact) -> Cell:
     if ms is None:
         measured = figure = "not back" if is_measured else NOT_MEASURED
     else:
-        measured = f"down for {seconds(ms)}{after}" if ms or promise.checker == AFTER_HEAL else "stayed up"
+        measured = (
+            f"down for {format_duration(ms)}{after}" if ms or promise.checker == AFTER_HEAL_CHECKER else "stayed up"
+        )
         figure = _time_figure(ms)
-    limit, numbers = seconds(promise.bound) + after, {"worst": ms, "promised": promise.bound}
+    limit, numbers = format_duration(promise.bound) + after, {"worst": ms, "promised": promise.bound}
     cell = Cell(measured, limit, application.service_verdict, numbers, figure=figure, limit=limit)
     return replace(cell, is_measured=is_measured, is_unlimited=promise.bound is None)
 

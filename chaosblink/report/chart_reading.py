@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import click
 
-from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult, Problem
+from chaosblink.recording.chart_results import DO_VALUES_MATTER, WILL_IT_FAIL_OVER, WILL_IT_START, ChartResult, Problem
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report.readiness import COLOURS, ConformanceReport, printable, wrapped
 from chaosblink.report.wording import counted
@@ -21,9 +21,9 @@ from chaosblink.system.terminal import is_verbose
 
 CLEAN = "CLEAN"
 _ANSWERS = {
-    START: "It will not start.",
-    FAIL_OVER: "One failure can cause an outage or lose data.",
-    VALUES: "Some values do nothing.",
+    WILL_IT_START: "It will not start.",
+    WILL_IT_FAIL_OVER: "One failure can cause an outage or lose data.",
+    DO_VALUES_MATTER: "Some values do nothing.",
 }
 _MOST_SHOWN = 30
 """How many findings of one rule the terminal shows without --verbose."""
@@ -71,7 +71,7 @@ class ChartReading(ConformanceReport):
     @property
     def obstacles(self) -> list[RuleResult]:
         """The broken rules that keep it from starting."""
-        return [each for each in self._results_with(FAIL) if each.question == START]
+        return [each for each in self._results_with(FAIL) if each.question == WILL_IT_START]
 
     @property
     def expected(self) -> list[str]:
@@ -118,7 +118,7 @@ class ChartReading(ConformanceReport):
         """Return why the chart does not pass although no rule objects: too little was examined."""
         if not self.servers:
             return {"chart": "Reading found no server that BlinkChaos knows, so it cannot tell."}
-        if all(each.status == OFF for each in self.results if each.question == FAIL_OVER):
+        if all(each.status == OFF for each in self.results if each.question == WILL_IT_FAIL_OVER):
             return {"chart": "No rule about a failover was applied."}
         return {}
 

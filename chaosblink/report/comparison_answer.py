@@ -9,12 +9,20 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from chaosblink.recording.snapshot import started
+from chaosblink.recording.snapshot import epoch_seconds
 from chaosblink.recording.verdicts import FAIL, PASS, UNKNOWN
 from chaosblink.report.conditions import moment
 from chaosblink.report.wording import counted
-from chaosblink.signoff import comparison
-from chaosblink.signoff.comparison import BETTER, BROKEN, LOAD, NO_FIGURE, TOO_FEW, UNCLEAR, Comparison, good_rounds
+from chaosblink.signoff import figure_change
+from chaosblink.signoff.comparison import Comparison, recommended_rounds
+from chaosblink.signoff.figure_change import (
+    BETTER,
+    NEWLY_BROKEN,
+    NOT_COMPARABLE,
+    TOO_FEW_ROUNDS,
+    VERDICTS_WITHOUT_FIGURE,
+)
+from chaosblink.signoff.run_regressions import LOAD_KEY
 
 WORSE, CANNOT_TELL, NOT_WORSE = "WORSE", "CANNOT TELL", "NOT WORSE"
 
@@ -47,12 +55,12 @@ class ComparisonAnswer:
 
 def answer(compared: Comparison, *, partial: bool = False, few_rounds: bool = False) -> ComparisonAnswer:
     """Return the answer. `partial` accepts that experiments were left out, and `few_rounds` too few rounds."""
-    if compared.of(BROKEN, comparison.WORSE):
+    if compared.of(NEWLY_BROKEN, figure_change.WORSE):
         return ComparisonAnswer(WORSE, regressions(compared))
     if unsure := doubt(compared, partial=partial, few_rounds=few_rounds):
         return unsure
     reason = f"no figure got worse {_since(compared)}"
-    if compared.of(TOO_FEW):
+    if compared.of(TOO_FEW_ROUNDS):
         reason += ", as far as so few rounds can show"
     if better := compared.of(BETTER):
         reason += f". {counted(len(better), 'figure')} got better"
@@ -61,9 +69,9 @@ def answer(compared: Comparison, *, partial: bool = False, few_rounds: bool = Fa
 
 def regressions(compared: Comparison) -> str:
     """Count what is worse, in one sentence."""
-    worse = compared.of(comparison.WORSE)
+    worse = compared.of(figure_change.WORSE)
     clauses = []
-    if broken := len(compared.of(BROKEN)):
+    if broken := len(compared.of(NEWLY_BROKEN)):
         clauses.append(f"{counted(broken, 'promise')} broke")
     if figures := sum(change.new is not None for change in worse):
         clauses.append(f"{counted(figures, 'figure')} got worse")
@@ -80,25 +88,25 @@ def doubt(compared: Comparison, *, partial: bool, few_rounds: bool) -> Compariso
     if compared.refused:
         reason = f"this run cannot be compared with {baseline}, because {compared.refused}."
         return ComparisonAnswer(CANNOT_TELL, reason, "Choose another baseline.")
-    if unclear := compared.of(UNCLEAR):
+    if unclear := compared.of(NOT_COMPARABLE):
         reason = f"{counted(len(unclear), 'figure')} cannot be compared with {baseline}."
         return ComparisonAnswer(CANNOT_TELL, reason, _how_to_compare(compared))
     if compared.left_out and not partial:
         reason = f"this run lacks {', '.join(compared.left_out)}, which {baseline} has."
         step = "Run all of them, or accept the gap by naming the run's experiments or with `compare --partial`."
         return ComparisonAnswer(CANNOT_TELL, reason, step)
-    return _too_few_rounds(compared) if compared.of(TOO_FEW) and not few_rounds else None
+    return _too_few_rounds(compared) if compared.of(TOO_FEW_ROUNDS) and not few_rounds else None
 
 
 def _how_to_compare(compared: Comparison) -> str:
     """Return the step that makes the first incomparable figure comparable. The load always comes first."""
-    unclear = compared.of(UNCLEAR)
-    if any(change.key == LOAD for change in unclear):
+    unclear = compared.of(NOT_COMPARABLE)
+    if any(change.key == LOAD_KEY for change in unclear):
         return "Repeat this run with the baseline's load: use --load, or set `rates`."
     first = unclear[0]
-    if first.new and first.new.verdict in NO_FIGURE:
+    if first.new and first.new.verdict in VERDICTS_WITHOUT_FIGURE:
         return "Repeat this run to its end, on a quiet machine."
-    if first.old and first.old.verdict in NO_FIGURE:
+    if first.old and first.old.verdict in VERDICTS_WITHOUT_FIGURE:
         return "Repeat the old run to its end, on a quiet machine."
     if first.has_two_rules:  # the baseline's release defined an outage differently
         return "Make a new baseline with this release of BlinkChaos."
@@ -109,10 +117,10 @@ def _how_to_compare(compared: Comparison) -> str:
 
 def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
     """Return CANNOT TELL, and say which run to repeat with how many rounds."""
-    short = compared.of(TOO_FEW)
-    old_rounds = min(len(change.old.known) for change in short if change.old)
-    new_rounds = min(len(change.new.known) for change in short if change.new)
-    needed = max(compared.needed, good_rounds(compared.old))
+    short = compared.of(TOO_FEW_ROUNDS)
+    old_rounds = min(len(change.old.measured_values) for change in short if change.old)
+    new_rounds = min(len(change.new.measured_values) for change in short if change.new)
+    needed = max(compared.needed, recommended_rounds(compared.old))
     if old_rounds >= needed:
         which = "this run"
     elif new_rounds >= needed:
@@ -144,5 +152,5 @@ def _since(compared: Comparison) -> str:
 
 def _is_later(compared: Comparison) -> bool:
     """Return whether the baseline ran after the run that is compared with it."""
-    # `started` is 0 if the start was not recorded.
-    return started(compared.old.wall) > started(compared.new.wall) > 0
+    # `epoch_seconds` is 0 if the start was not recorded.
+    return epoch_seconds(compared.old.wall) > epoch_seconds(compared.new.wall) > 0

@@ -13,32 +13,32 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from statistics import median
 
-from chaosblink.judgement.checkers.facts import names, seconds
+from chaosblink.judgement.checkers.facts import format_duration, join_names
 from chaosblink.recording.snapshot import WITHOUT_HELD, Figure
-from chaosblink.recording.verdicts import FAIL, SUITES
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL
 from chaosblink.report.wording import NO_FIGURE, amount, counted
-from chaosblink.signoff.comparison import (
+from chaosblink.signoff.comparison import Comparison
+from chaosblink.signoff.figure_change import (
     BETTER,
-    BROKEN,
     NEW,
+    NEWLY_BROKEN,
+    NO_CHANGE,
+    NOT_COMPARABLE,
     NOT_RUN,
-    SAME,
-    TOO_FEW,
-    UNCLEAR,
+    TOO_FEW_ROUNDS,
     WORSE,
     Change,
-    Comparison,
 )
 from chaosblink.signoff.rank_test import ALPHA
-from chaosblink.signoff.slowdown import LEAST_MS, LEAST_SHARE
+from chaosblink.signoff.slowdown import MIN_SHIFT_MS, MIN_SHIFT_SHARE
 
 SUSPECT = "suspect"
 """The word for a figure that has too few rounds, although each new one is above every old one."""
 _ABOUT_HELD = "These outages count only failed requests, because the baseline ignored those that only had to wait."
 _ABOUT_SUSPECTS = "A suspect figure is higher in every round. With so few rounds, that may be chance."
-_NOTABLE = (BROKEN, WORSE, SUSPECT, UNCLEAR, BETTER)
+_NOTABLE = (NEWLY_BROKEN, WORSE, SUSPECT, NOT_COMPARABLE, BETTER)
 """The words of the rows that a summary shows, worst first."""
-_ORDER = (*_NOTABLE, NEW, NOT_RUN, TOO_FEW, SAME)
+_ORDER = (*_NOTABLE, NEW, NOT_RUN, TOO_FEW_ROUNDS, NO_CHANGE)
 _WHOLE_RUN = ""
 """The experiment of a figure that is about the whole run."""
 _IN_SUMMARY = 3
@@ -69,7 +69,7 @@ class ChangeRow:
     @property
     def has_changed(self) -> bool:
         """Whether a reader should see it without asking for all figures."""
-        return self.word not in (TOO_FEW, SAME)
+        return self.word not in (TOO_FEW_ROUNDS, NO_CHANGE)
 
     @property
     def figures(self) -> str:
@@ -93,9 +93,9 @@ def rows(compared: Comparison) -> list[ChangeRow]:
     by_key: dict[str, ChangeRow] = {}
     for change in sorted(compared.changes, key=_urgency):
         figure = change.new or change.old
-        if change.word == SAME and not change.ranked:
+        if change.word == NO_CHANGE and not change.ranked:
             continue
-        if figure and figure.experiment in in_one_run and change.word != BROKEN:
+        if figure and figure.experiment in in_one_run and change.word != NEWLY_BROKEN:
             by_key.setdefault(figure.experiment, _experiment_row(compared, figure.experiment, change))
         else:
             by_key[change.key] = _row(compared, change)
@@ -103,15 +103,15 @@ def rows(compared: Comparison) -> list[ChangeRow]:
 
 
 def _word(change: Change) -> str:
-    return SUSPECT if change.word == TOO_FEW and change.suspect else change.word
+    return SUSPECT if change.word == TOO_FEW_ROUNDS and change.suspect else change.word
 
 
 def _urgency(change: Change) -> tuple[int, bool, float]:
     """Sort by word, then put lost data first, and then the figure that changed by the largest share."""
-    lost_data = change.word == BROKEN and bool(change.new and change.new.about_data)
+    lost_data = change.word == NEWLY_BROKEN and bool(change.new and change.new.about_data)
     share = 0.0
     if change.old and change.ranked:
-        share = abs(change.ranked.shift) / max(median(change.old.known), 1)
+        share = abs(change.ranked.shift) / max(median(change.old.measured_values), 1)
     return _ORDER.index(_word(change)), not lost_data, -share
 
 
@@ -119,7 +119,7 @@ def _title(compared: Comparison, experiment: str) -> str:
     """Return an experiment's name for a reader."""
     if recorded := (compared.old.experiments | compared.new.experiments).get(experiment):
         return recorded.title or experiment
-    return {_WHOLE_RUN: "The whole run", SUITES: "The conformance tests"}.get(experiment, experiment)
+    return {_WHOLE_RUN: "The whole run", CONFORMANCE_LABEL: "The conformance tests"}.get(experiment, experiment)
 
 
 def _experiment_row(compared: Comparison, experiment: str, change: Change) -> ChangeRow:
@@ -135,11 +135,11 @@ def _row(compared: Comparison, change: Change) -> ChangeRow:
     figure = new or old
     if not figure:  # a condition of the runs has changed, such as their rates
         return ChangeRow(change.word, change.key, _title(compared, _WHOLE_RUN), f"The {change.key}", change.why)
-    why = "" if change.word == BROKEN else change.why  # the word says it all
+    why = "" if change.word == NEWLY_BROKEN else change.why  # the word says it all
     row = ChangeRow(_word(change), change.key, _title(compared, figure.experiment), figure.sentence, why)
     if not old or not new:
         return row
-    if not old.known and not new.known:
+    if not old.measured_values and not new.measured_values:
         return row
     row = replace(row, worst=f"{_worst(old)} → {_worst(new)}", median=f"{_median(old)} → {_median(new)}")
     is_count = not figure.unit.startswith(("ms", "%"))
@@ -149,26 +149,26 @@ def _row(compared: Comparison, change: Change) -> ChangeRow:
         return row
     shift = f"{'-' if test.shift < 0 else '+'}{quantity(abs(test.shift), figure)}"
     p = "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"
-    rounds = f"{counted(len(old.known), 'round')} before, {len(new.known)} now"
+    rounds = f"{counted(len(old.measured_values), 'round')} before, {len(new.measured_values)} now"
     return replace(row, statistics=f"{rounds}: shift {shift} (p {p}, Cliff's delta {test.delta:+.2f})")
 
 
 def quantity(value: float | None, figure: Figure) -> str:
     """Write one of a figure's values. A count gets no unit, because those are long."""
     if value is not None and figure.is_in_ms:
-        return seconds(value)
+        return format_duration(value)
     return amount(value, "%" if figure.unit.startswith("%") else "")
 
 
 def _median(figure: Figure) -> str:
-    return quantity(median(figure.known), figure) if figure.known else NO_FIGURE
+    return quantity(median(figure.measured_values), figure) if figure.measured_values else NO_FIGURE
 
 
 def _worst(figure: Figure) -> str:
     """Return the worst round; one without a figure, such as a service that never came back, is the worst of all."""
     if not figure.rounds:
         return NO_FIGURE
-    return "not measured" if None in figure.rounds else quantity(max(figure.known), figure)
+    return "not measured" if None in figure.rounds else quantity(max(figure.measured_values), figure)
 
 
 def headlines(compared: Comparison) -> str:
@@ -191,8 +191,9 @@ def method(compared: Comparison) -> str:
     """Say how the figures were compared."""
     return (
         f"Each figure that varies ({compared.tested} here) gets a Mann-Whitney rank test, with Holm's correction. "
-        f"A change counts if p is at most {ALPHA} and the shift is at least {LEAST_SHARE:.0%}. "
-        f"A time must also shift by {LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one. "
+        f"A change counts if p is at most {ALPHA} and the shift is at least {MIN_SHIFT_SHARE:.0%}. "
+        f"A time must also shift by {MIN_SHIFT_MS:g} ms. "
+        "Cliff's delta is +1 if every new round is above every old one. "
         "A time is also worse if it has doubled, or if several rounds took over twice as long as the worst old one."
     )
 
@@ -233,5 +234,5 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
 def no_difference(compared: Comparison) -> str:
     """Say that no version or setting differs."""
     if only_one := compared.old.live_settings.keys() ^ compared.new.live_settings.keys():
-        return f"No version or setting differs, but only one run recorded {names(sorted(only_one))}."
+        return f"No version or setting differs, but only one run recorded {join_names(sorted(only_one))}."
     return "Versions and configuration are the same, as far as the runs recorded them."

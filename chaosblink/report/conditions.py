@@ -17,8 +17,8 @@ from datetime import datetime
 from typing import Any
 
 from chaosblink.history import USER_PATH_PREFIX
-from chaosblink.judgement import promises
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement import run_promises
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
@@ -138,10 +138,10 @@ def advice(run: Run, verdicts: list[Verdict]) -> str:
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
     not_timed = [verdict for verdict in verdicts if verdict.verdict == "not timed"]
     again = list(dict.fromkeys(verdict.experiment for verdict in not_timed))
-    step = f"To time the rest, run {names(again)} again with more CPU to spare, or with a lower load"
+    step = f"To time the rest, run {join_names(again)} again with more CPU to spare, or with a lower load"
     step += "; a slow or full machine can hide a real delay."
     late = {verdict.promise for verdict in not_timed}
-    if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
+    if any(each.id in late and each.checker == "redundancy" for each in run_promises.promises_in_force(run.folder)):
         return f"{step} A server may also rejoin late because it has a lot of data to load."
     return step
 
@@ -187,7 +187,7 @@ def tables(run: Run) -> dict[str, Pairs]:
     general = pairs({name: value for name, value in run.facts.items() if name not in shown_elsewhere})
     if way := logins_through(run):
         general.append(("logins through", way))
-    general.append(("promises", promises.judged_by(run.folder, run.target)))
+    general.append(("promises", run_promises.describe_promises_in_force(run.folder, run.target)))
     by_title = {"The run": general}
 
     descriptions = words(run).get("stand_ins") or {}

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.impact.fault import impact_of
 from chaosblink.judgement.impact.measured import since_first_success
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.judgement.verdicts import by_experiment
 from chaosblink.recording.round_folder import load
-from chaosblink.recording.verdicts import TESTS, Verdict
+from chaosblink.recording.verdicts import OWN_TESTS_LABEL, Verdict
 from chaosblink.report import offered, served, tables
 from chaosblink.report.graphs import chart_round, chart_rounds
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
@@ -35,7 +35,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> V
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
-        "counts": counts([each for each in own_verdicts if each.component != TESTS]),
+        "counts": counts([each for each in own_verdicts if each.component != OWN_TESTS_LABEL]),
         "done": _what_was_done(experiment),
         "maintenance": worst_round and worst_round.maintenance,
         "problems": [f"{figures.name}: {problem}" for figures in rounds for problem in _problems(figures)],
@@ -104,7 +104,7 @@ def _in_full(figures: RoundFigures) -> View:
     values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
     if (window := chart_round.window(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}
-    in_focus = [path.path for path in figures.paths if path.focus or path.path == LOGIN]
+    in_focus = [path.path for path in figures.paths if path.focus or path.path == LOGIN_PATH]
     graphs = [
         chart_round.lanes(recorded, window, in_focus),
         *(chart_round.latency(recorded, window, path) for path in in_focus),

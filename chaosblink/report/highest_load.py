@@ -18,19 +18,19 @@ import msgspec
 from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import attempts
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.data_damage import finds_data_damage
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.recording.files import HIGHEST_LOAD
 from chaosblink.recording.recorded_run import Run, read_run
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
 from chaosblink.report.page import write_page
 from chaosblink.report.wording import WORDS
-from chaosblink.signoff.comparison import COLLAPSED
+from chaosblink.signoff.run_regressions import COLLAPSED_SHARE
 from chaosblink.system import text_files
 
 KEPT = PASS
@@ -145,7 +145,7 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
     nothing_judged = Verdict.without_figures(
         experiment="", promise="", sentence="No promise was judged", verdict=UNKNOWN, why="see the run's report"
     )
-    worst = min(counting, key=lambda each: ORDER.index(each.verdict), default=nothing_judged)
+    worst = min(counting, key=lambda each: DISPLAY_ORDER.index(each.verdict), default=nothing_judged)
     on_outages = [each for each in verdicts if each.checker == "outage" and any(map(_is_loaded, each.terms.paths))]
     recoveries_s = _recoveries_s(run, on_outages)
     longest_s = max(recoveries_s, default=math.inf)
@@ -156,7 +156,7 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
         promised_s=max((each.bound / 1000 for each in on_outages if each.bound), default=None),
         why="" if worst.verdict == PASS else f"{worst.sentence}: {worst.why}",
         injected=bool(recoveries_s),
-        lost_data=any(each.verdict == FAIL and about_data(each.checker) for each in counting if each.checker),
+        lost_data=any(each.verdict == FAIL and finds_data_damage(each.checker) for each in counting if each.checker),
         unwell=unwell,
         let_pass=list(let_pass),
     )
@@ -167,7 +167,7 @@ def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
     recoveries_s = []
     for experiment in run.experiments:
         own_verdicts = [verdict for verdict in on_outages if verdict.experiment == experiment.name]
-        not_counted = attempts.left_out(own_verdicts, experiment.rounds)
+        not_counted = attempts.numbers_not_counted(own_verdicts, experiment.rounds)
         for recorded in experiment.rounds:
             had_its_fault = recorded.t0 is not None
             if had_its_fault and recorded.number not in not_counted:
@@ -177,13 +177,13 @@ def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
 
 def _is_loaded(path: str) -> bool:
     """Return whether the search's load goes to this path."""
-    return path == LOGIN or path.startswith(USER_PATH_PREFIX)
+    return path == LOGIN_PATH or path.startswith(USER_PATH_PREFIX)
 
 
 def _recovery_s(recorded: Round) -> float:
     """Return the longest outage of a path under load; infinity if one did not end, or there is no such path."""
-    users = [each for path in filter(_is_loaded, recorded.clients) for each in recorded.users_of(path)]
-    outages = [outage_of(each, recorded.hit_at) for each in users]
+    users = [each for path in filter(_is_loaded, recorded.clients) for each in recorded.clients_for(path)]
+    outages = [outage_of(each, recorded.fault_at) for each in users]
     return max((each.ms / 1000 if each.ended else math.inf for each in outages), default=math.inf)
 
 
@@ -231,7 +231,7 @@ def _regressions(old: Search, new: Search) -> Iterator[str]:
     old_has_tried = any(each.injected and new_loss_at <= each.load < old_loss_at for each in old.steps)
     if new_loss_at < old_loss_at and (math.isinf(old_loss_at) or old_has_tried):
         yield f"it broke a promise about its data at {new_loss_at:g} requests a second, which is new"
-    if new.capacity <= COLLAPSED * old.capacity:
+    if new.capacity <= COLLAPSED_SHARE * old.capacity:
         yield f"its capacity fell from {old.capacity:.0f} to {new.capacity:.0f} requests a second"
     if new.breaks_at <= old.highest:
         yield f"it fails at {new.breaks_at:g} requests a second, and survived {old.highest:g} before"

@@ -17,10 +17,10 @@ from pathlib import Path
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.judgement.promises import of_run
+from chaosblink.judgement.run_promises import promises_in_force
 from chaosblink.recording import run_facts
 from chaosblink.recording.files import JUNIT, ROUND, TIMELINE, read_object
-from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, PASS, SUITES, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import tested
 from chaosblink.report.wording import amount, sentence
@@ -37,7 +37,7 @@ def junit(run: Path, outcome: Outcome | None = None) -> Path:
     facts = run_facts.read(run)
     target = str(facts.get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
-    names = {promise.id: promise.on(target).case_name for promise in of_run(run)}
+    names = {promise.id: promise.on(target).case_name for promise in promises_in_force(run)}
     suites = ElementTree.Element("testsuites", name="chaosblink")
     by_experiment: dict[str, list[Verdict]] = {}
     for verdict in outcome.verdicts:
@@ -94,7 +94,7 @@ def _case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -
 
 def _seconds(run: Path, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
-    if experiment == SUITES:
+    if experiment == CONFORMANCE_LABEL:
         duration_s = run_facts.read_as_stored(run).get("duration_s")
         return float(duration_s) if isinstance(duration_s, int | float) else 0
     return sum(map(_seconds_of_round, (run / experiment).glob("round-*")))

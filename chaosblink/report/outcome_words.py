@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.deciding.ceilings import Compared, Excess, counts_clients, is_duration
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.deciding.ceilings import CeilingComparison, Excess, counts_clients, is_duration
 from chaosblink.judgement.deciding.known import Match, entries_about
-from chaosblink.judgement.deciding.outcome import JUDGED, Grounds, Outcome
+from chaosblink.judgement.deciding.outcome import RUN_IS_JUDGED_ID, Grounds, Outcome
 from chaosblink.judgement.deciding.outcome_rules import Consequence
-from chaosblink.recording.circumstances import NOT_WORSE
-from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, PASS, TESTS, UNKNOWN, Verdict
+from chaosblink.recording.circumstances import NOT_WORSE_ID
+from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, OWN_TESTS_LABEL, PASS, UNKNOWN, Verdict
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report.wording import DEFECT, WORDS, amount, counted, shown_as
 
@@ -35,11 +35,11 @@ def headline_sentence(outcome: Outcome) -> str:
         text += ", and a time is above its ceiling"
     if outcome.known:
         text += f"; {counted(len(outcome.known), 'known failure')}"
-    if compared := [each.verdict for each in grounds.failures if each.id == NOT_WORSE]:
+    if compared := [each.verdict for each in grounds.failures if each.id == NOT_WORSE_ID]:
         text += "; worse than the baseline" if FAIL in compared else "; cannot tell if it is worse than the baseline"
-    others = [each.sentence for each in grounds.failures if each.id not in (JUDGED, NOT_WORSE)]
+    others = [each.sentence for each in grounds.failures if each.id not in (RUN_IS_JUDGED_ID, NOT_WORSE_ID)]
     if unmet := [sentence[:1].lower() + sentence[1:] for sentence in others]:
-        text += f"; not met: {names(list(dict.fromkeys(unmet)))}"
+        text += f"; not met: {join_names(list(dict.fromkeys(unmet)))}"
     return text
 
 
@@ -48,8 +48,8 @@ def tally(verdicts: list[Verdict], left_out: Collection[str] = ()) -> str:
     if all(each.verdict in (NOT_RUN, NOT_TIMED) for each in verdicts):
         return "nothing was judged"
     conformance = [each for each in verdicts if each.is_conformance]
-    failover = [each for each in verdicts if not each.is_conformance and each.component == TESTS]
-    promises = [each for each in verdicts if not each.is_conformance and each.component != TESTS]
+    failover = [each for each in verdicts if not each.is_conformance and each.component == OWN_TESTS_LABEL]
+    promises = [each for each in verdicts if not each.is_conformance and each.component != OWN_TESTS_LABEL]
     parts = [_tally_promises(promises, left_out)] if promises else []
     parts += [_tally_tests(conformance, "conformance tests")] if conformance else []
     parts += [_tally_tests(failover, "failover tests")] if failover else []
@@ -113,7 +113,7 @@ def notes(outcome: Outcome) -> list[str]:
     ]
 
 
-def excess(compared: Compared) -> str:
+def excess(compared: CeilingComparison) -> str:
     """Say how a failure exceeds its ceiling; empty if it does not."""
     worst, limit = amount(compared.worst, compared.unit), amount(compared.limit, compared.unit)
     return {
@@ -130,7 +130,7 @@ def _about_second_chances(grounds: Grounds) -> Iterator[str]:
     if grounds.other_promises:
         yield f"Judged by other promises than the run's own: {grounds.other_promises}."
     if grounds.overruled:
-        listed = names([f"{each.key} ({WORDS[each.verdict]})" for each in grounds.overruled])
+        listed = join_names([f"{each.key} ({WORDS[each.verdict]})" for each in grounds.overruled])
         yield f"The run's own promises were not all kept, and a signature needs waivers for these: {listed}."
     yield from (f"An earlier comparison with a baseline failed. {why}" for why in grounds.circumstances.was_worse)
     if grounds.failed_first_run:
@@ -147,9 +147,12 @@ def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
         if counts_clients(verdict) and harm and harm.ms and any(each and not is_duration(each) for each in ceilings):
             slow.append(verdict.key)
     if unlimited:
-        yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(unlimited)}."
+        yield f"Warning: without a ceiling, these known failures pass however bad they get: {join_names(unlimited)}."
     if slow:
-        yield f"Warning: a count of clients passes however slow they get. Use a time as the ceiling of {names(slow)}."
+        yield (
+            "Warning: a count of clients passes however slow they get. "
+            f"Use a time as the ceiling of {join_names(slow)}."
+        )
 
 
 def _about_let_pass(outcome: Outcome) -> Iterator[str]:
@@ -157,7 +160,7 @@ def _about_let_pass(outcome: Outcome) -> Iterator[str]:
     for why in dict.fromkeys(excused.values()):
         yield f"{why}, so this does not fail the run: {', '.join(key for key in excused if excused[key] == why)}."
     if excused and (failing := outcome.failing_promises):
-        yield f"The run still fails because of {names([each.key.lstrip('/') for each in failing])}."
+        yield f"The run still fails because of {join_names([each.key.lstrip('/') for each in failing])}."
 
 
 def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
@@ -171,4 +174,4 @@ def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
     if kept := [name for name, words in words_by_entry.items() if words - {NOT_RUN} == {PASS}]:
         yield f"Listed as known, but kept in this run: {', '.join(kept)}. Remove what is no longer needed."
     if absent := [name for name, words in words_by_entry.items() if not words]:
-        yield f"Listed as known, but not part of this run: {names(absent)}."
+        yield f"Listed as known, but not part of this run: {join_names(absent)}."

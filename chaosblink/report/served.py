@@ -12,12 +12,12 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.service import Phase
-from chaosblink.judgement.impact.served import Served
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
+from chaosblink.judgement.checkers.round_phases import Phase
+from chaosblink.judgement.impact.served import ServiceFigures
 from chaosblink.report.wording import amount
 
-USERS = {LOGIN: "login prober", LOCUST_PATH: "Locust's requests", USER_LOCUSTFILE_PATH: "your locustfile"}
+USERS = {LOGIN_PATH: "login prober", LOCUST_PATH: "Locust's requests", USER_LOCUSTFILE_PATH: "your locustfile"}
 """The clients that stand for users, and their names in a table."""
 PHASES = ("before", "during", "after")
 COLUMNS = {
@@ -40,7 +40,7 @@ Service = dict[str, dict[str, dict[str, float | None]]]
 """By client and phase, the figures of a `Phase`."""
 
 
-def over_rounds(rounds: Sequence[Served]) -> Service:
+def over_rounds(rounds: Sequence[ServiceFigures]) -> Service:
     """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
     service: Service = {}
     for client in USERS:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, store_of
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import DELAYED
 from chaosblink.recording.clients import REQUEST_LIMIT_MS
@@ -29,7 +29,7 @@ def of_run(rounds: Sequence[Round]) -> str:
     is_alike = len(by_load) == 1 and all(each.settings.get("load") for each in rounds)
     sentences = []
     for load, alike in by_load.items():
-        where = "" if is_alike else f" in {names(list(dict.fromkeys(each.experiment for each in alike)))}"
+        where = "" if is_alike else f" in {join_names(list(dict.fromkeys(each.experiment for each in alike)))}"
         sentences += [f"The load was {load}{where}.", _of_paths(alike)]
     return " ".join(filter(None, sentences))
 

@@ -22,12 +22,12 @@ from typing import NamedTuple
 import yaml
 
 from chaosblink.history import USER_PATH_PREFIX
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.deciding.ceilings import counts_clients, is_time, worst_figure
 from chaosblink.judgement.deciding.known import may_be_known
 from chaosblink.judgement.deciding.outcome import Grounds, Outcome
-from chaosblink.judgement.harm import SPOILT_BY_LOSS
+from chaosblink.judgement.harm import CHECKERS_BROKEN_BY_LOSS
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.wording import class_of
@@ -90,7 +90,7 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
     remaining += [each.id for each in grounds.failures]
     if offers and remaining:
         checks = "check" if len(remaining) == 1 else "checks"
-        offers.append(Suggestion(f"The run would still fail the {checks} {names(remaining)}. {_NOT_OFFERED}", []))
+        offers.append(Suggestion(f"The run would still fail the {checks} {join_names(remaining)}. {_NOT_OFFERED}", []))
     return offers
 
 
@@ -113,7 +113,7 @@ def known_lines(outcome: Outcome) -> dict[str, str]:
 
 def _has_limit(verdict: Verdict, checked_by: str | None) -> bool:
     """Return whether a ceiling can limit the harm. A bare count of lost items cannot, because it may be all of them."""
-    is_loss = checked_by and checker(checked_by).is_about_loss
+    is_loss = checked_by and get_checker(checked_by).is_about_loss
     return bool(_ceiling(verdict) and (verdict.measured.harm or not is_loss))
 
 
@@ -163,7 +163,7 @@ def _may_lose(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Place, i
             accepted.add(verdict.key)
     # Some checkers fail whenever writes are lost. An experiment with `may_lose` drops their promises.
     for verdict in promised:
-        is_spoilt = checker(grounds.checkers[verdict.promise]) in SPOILT_BY_LOSS
+        is_spoilt = get_checker(grounds.checkers[verdict.promise]) in CHECKERS_BROKEN_BY_LOSS
         if is_spoilt and _Place("experiments", verdict.experiment) in seconds:
             accepted.add(verdict.key)
     return seconds, accepted

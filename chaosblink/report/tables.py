@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.measured import PathFigures, total
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.impact.measured import PathFigures
 from chaosblink.judgement.impact.stages import NO_LEADER, STAGES
+from chaosblink.judgement.impact.store_figures import sum_stores
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.outages import ServiceOutage, figure
 from chaosblink.report.rounds.staged import Hit
@@ -50,7 +51,9 @@ def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
             "Round": figures.name + _flaw(figures),
             **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, figures.name)) for name in services},
             **{(_STEPS[name], "after"): _step(figures, name) for name in STAGES},
-            ("All servers back", "after"): None if figures.redundant_ms is None else seconds(figures.redundant_ms),
+            ("All servers back", "after"): None
+            if figures.redundant_ms is None
+            else format_duration(figures.redundant_ms),
             "Leadership": _leadership(figures),
         }
         for figures in rounds
@@ -69,7 +72,7 @@ def _leadership(figures: RoundFigures) -> str | None:
 
 def _step(figures: RoundFigures, name: str) -> str | None:
     ms = figures.recovery.stage(name).ms if figures.recovery else None
-    return None if ms is None else seconds(ms)
+    return None if ms is None else format_duration(ms)
 
 
 def by_machine(rounds: list[RoundFigures]) -> Table:
@@ -116,7 +119,7 @@ def by_store(rounds: list[RoundFigures]) -> Table:
 
 def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
     by_round = [(figures.name, store) for figures in rounds for store in figures.stores if store.store == name]
-    sums = total([store for _, store in by_round])
+    sums = sum_stores([store for _, store in by_round])
     rounds_read = sum(store.lost is not None for _, store in by_round)
     unread = "; ".join(f"{round_name}: {store.why}" for round_name, store in by_round if store.why)
 

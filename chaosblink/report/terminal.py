@@ -14,7 +14,7 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.table import Column
 from rich.text import Text
 
-from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.report import console as report_console
 from chaosblink.report.cells import Cell
@@ -96,7 +96,7 @@ class Terminal:
         for why, sharing in reasons.items():
             for verdict in sharing:
                 worst = verdict.measured.max
-                took = f" ({seconds(worst)})" if worst and verdict.unit.startswith("ms") else ""
+                took = f" ({format_duration(worst)})" if worst and verdict.unit.startswith("ms") else ""
                 mark = Text(f"{SYMBOLS[verdict.verdict]} ", COLOURS[verdict.verdict])
                 self._console.print(indented(mark + Text(verdict.sentence + took), 2))
             if why:

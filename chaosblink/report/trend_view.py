@@ -1,7 +1,8 @@
 """Lays out the trend on the report's page: a small chart for each promise over the last runs, and a list of them.
 
-A promise is a bound that the platform must keep. An `Entry` is one run's line in the trend's file, with the worst value
-and the verdict of each promise. A `Figure` describes one promise in this run. A `View` is a dictionary for a template.
+A promise is a bound that the platform must keep. A `TrendEntry` is one run's line in the trend's file, with the worst
+value and the verdict of each promise. A `Figure` describes one promise in this run. A `View` is a dictionary for a
+template.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from chaosblink.recording.verdicts import PASS
 from chaosblink.report.comparison_view import quantity
 from chaosblink.report.conditions import moment
 from chaosblink.report.wording import View, amount
-from chaosblink.signoff.trend import Entry
+from chaosblink.signoff.trend import TrendEntry
 from chaosblink.system.subject import abbreviate_commit
 
 WIDTH, HEIGHT, MARGIN = 240, 56, 5
@@ -35,7 +36,7 @@ class _Point(NamedTuple):
     verdict: str
 
 
-def trend_view(own: Snapshot, runs: Sequence[Entry]) -> View | None:
+def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> View | None:
     """Return a chart for each promise, by experiment, and the list of runs; None for a run without earlier ones.
 
     `runs` are in order of time. The last is this run, and `own` is its snapshot.
@@ -69,7 +70,7 @@ def trend_view(own: Snapshot, runs: Sequence[Entry]) -> View | None:
     }
 
 
-def _tested(run: Entry) -> str:
+def _tested(run: TrendEntry) -> str:
     return abbreviate_commit(run.subject) or f"BlinkChaos {run.commit}"
 
 

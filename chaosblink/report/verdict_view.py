@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from chaosblink.recording.verdicts import NOT_KEPT, NOT_RUN, ORDER, PASS, Verdict, worst_word
+from chaosblink.recording.verdicts import DISPLAY_ORDER, NOT_KEPT, NOT_RUN, PASS, Verdict, worst_judgement
 from chaosblink.report.graphs.canvas import is_number
 from chaosblink.report.wording import (
     DEFECT,
@@ -76,7 +76,9 @@ def folds(verdicts: Iterable[Verdict], titles: Mapping[str, str]) -> list[Fold]:
     for verdict in verdicts:
         by_component.setdefault(_component(verdict, has_experiments=bool(titles)), []).append(verdict)
     every = [_fold(component, members, titles) for component, members in by_component.items()]
-    return sorted(every, key=lambda fold: (ORDER.index(fold.verdict), fold.name.startswith("Conformance"), fold.name))
+    return sorted(
+        every, key=lambda fold: (DISPLAY_ORDER.index(fold.verdict), fold.name.startswith("Conformance"), fold.name)
+    )
 
 
 def scale(verdict: Verdict) -> View | None:
@@ -103,8 +105,10 @@ def _component(verdict: Verdict, has_experiments: bool) -> str:
 
 def _fold(component: str, verdicts: list[Verdict], titles: Mapping[str, str]) -> Fold:
     name = _HEADINGS.get(component) or class_of(component).title or component
-    rows = [_row(verdict, titles) for verdict in sorted(verdicts, key=lambda each: ORDER.index(each.verdict))]
-    return Fold(name[:1].upper() + name[1:], counts(verdicts), worst_word(*(each.verdict for each in verdicts)), rows)
+    rows = [_row(verdict, titles) for verdict in sorted(verdicts, key=lambda each: DISPLAY_ORDER.index(each.verdict))]
+    return Fold(
+        name[:1].upper() + name[1:], counts(verdicts), worst_judgement(*(each.verdict for each in verdicts)), rows
+    )
 
 
 def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:

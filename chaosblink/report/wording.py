@@ -10,8 +10,8 @@ from typing import Any
 
 from chaosblink.components import SERVER_CLASSES, Server
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import kinds
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
+from chaosblink.judgement import experiment_selection
+from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.system import yaml_files
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
@@ -32,7 +32,7 @@ _LONGEST = 300
 @cache
 def title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
-    file = kinds.files_in(EXPERIMENTS_FOLDER).get(experiment)
+    file = experiment_selection.experiment_files(EXPERIMENTS_FOLDER).get(experiment)
     return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
 
 
@@ -74,7 +74,7 @@ def shown_as(verdict: Verdict) -> str:
 def counts(verdicts: Iterable[Verdict]) -> list[tuple[str, int]]:
     """Count the verdicts by how they are shown, most important first; words without any are left out."""
     words = Counter(map(shown_as, verdicts))
-    return [(word, words[word]) for word in (*ORDER, DEFECT, SWITCHED_OFF, NOT_APPLICABLE) if words[word]]
+    return [(word, words[word]) for word in (*DISPLAY_ORDER, DEFECT, SWITCHED_OFF, NOT_APPLICABLE) if words[word]]
 
 
 def counted(count: float, noun: str) -> str:

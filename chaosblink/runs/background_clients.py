@@ -26,12 +26,12 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import SERVER_CLASSES, store_served_by
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Event, FinalRead, Operation, Tail
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.slowness import about_machine
-from chaosblink.judgement.checkers.windows import FEWEST
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.slowness import is_machine_sample
+from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS
 from chaosblink.platforms import Instance, Target
-from chaosblink.recording.files import APPLICATIONS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
-from chaosblink.recording.stock_writes import looked_for
+from chaosblink.recording.files import HISTORY, LOCUST_REQUESTS, OWN_REQUESTS, STOCK_WRITES, TIMELINE
+from chaosblink.recording.stock_writes import writes_to_verify
 from chaosblink.runs import scratch_ledger, specs
 from chaosblink.runs.headroom import Headroom
 from chaosblink.runs.own_trouble import RecorderWatchdog
@@ -113,7 +113,7 @@ class BackgroundClients:
         self._logins_before: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
         self._logins: ChildProcess | None = None
-        self._stock_file = Tail(self._folder / APPLICATIONS, from_start=True)
+        self._stock_file = Tail(self._folder / STOCK_WRITES, from_start=True)
         self._stock: list[Operation] = []
         """The stock clients' writes since the last round's recording began."""
         self._earlier_ids: set[str] = set()
@@ -156,14 +156,14 @@ class BackgroundClients:
             merge_into(first_round / HISTORY, self._logins_before)
             # Those logins began before the first round's timeline, and need the machine's samples too.
             earlier = [line for line in read_json_lines(self._folder / TIMELINE) if line["at"] < span.recovered_before]
-            merge_into(first_round / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
+            merge_into(first_round / TIMELINE, [line for line in earlier if is_machine_sample(Event(**line))])
 
     def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
         assert self.spec is not None
         slowest_s = max((path.interval_ms / 1000 for path in (*self.spec.paths, *paths)), default=0)
-        # Normal service is judged by a window of FEWEST operations, and we allow for three of them.
-        return max(SETTLES_WITHIN_S, 3 * FEWEST * slowest_s)
+        # Normal service is judged by a window of MIN_GOOD_OPERATIONS operations, and we allow for three of them.
+        return max(SETTLES_WITHIN_S, 3 * MIN_GOOD_OPERATIONS * slowest_s)
 
     def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = lambda: False) -> list[str]:
         """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
@@ -183,7 +183,7 @@ class BackgroundClients:
             client.check()
         self.lookout.check()
         if unmet and (abnormal := self.watch.troubles()):
-            why = f"service was not normal for {within:g} s: {names(abnormal)}"
+            why = f"service was not normal for {within:g} s: {join_names(abnormal)}"
             raise FailedBaseline(f"no fault was injected, because {why}")
         return unmet
 
@@ -234,7 +234,7 @@ class BackgroundClients:
         reads = [
             replace(read, at=began, ids=[each for each in read.ids if each not in self._earlier_ids]) for read in reads
         ]
-        return looked_for(self._stock, reads), reads
+        return writes_to_verify(self._stock, reads), reads
 
     def _read_new_stock_writes(self) -> None:
         """Read the stock clients' new operations, and keep those that belong to the last round."""
@@ -256,7 +256,7 @@ class BackgroundClients:
         """Begin the next round's recording."""
         probes = [self._folder / name for name in (HISTORY, OWN_REQUESTS)]
         self._round_begins = time.monotonic_ns()
-        self.watch = ServiceMonitor(probes, self._folder / APPLICATIONS, self._folder / LOAD)
+        self.watch = ServiceMonitor(probes, self._folder / STOCK_WRITES, self._folder / LOCUST_REQUESTS)
 
     def _stop_logins(self) -> None:
         if self._logins:
@@ -264,7 +264,7 @@ class BackgroundClients:
 
     def _locust(self) -> tuple[list[str], dict[str, str]]:
         """Return the command and the environment of our own simulated users."""
-        log = self._folder / LOAD
+        log = self._folder / LOCUST_REQUESTS
         rates = self.rates
         if rates.arriving:
             # A user's `--load` may need several processes. The default load fits into one.
@@ -306,10 +306,10 @@ class BackgroundClients:
             wait_for_first_line(self._logins, HISTORY)
             self._logins_before = self._interlude.end() if self._interlude else []
         if any(stores.store_named(self.spec, name).stock_clients for name in stores.names_on_platform(self.spec)):
-            start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
+            start("applications", [*python, "chaosblink.clients.applications", spec_file], STOCK_WRITES)
         if self.with_logins:
             command, env = self._locust()
-            start("locust", command, LOAD, env)
+            start("locust", command, LOCUST_REQUESTS, env)
         if locustfile := users_locustfile():
             command, env = locust.recorded_users_command(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)

@@ -103,7 +103,7 @@ def redact_and_seal(folders: Collection[Path]) -> None:
     for folder in folders:
         remove_secrets(folder.rglob("*"))
         with suppress(OSError, ValueError):  # the round may not have been recorded
-            round_folder.note_ends(folder)
+            round_folder.store_recording_ends(folder)
 
 
 def _log_lines(events: Iterable[Event]) -> Iterator[tuple[int, str]]:

@@ -17,10 +17,10 @@ from pathlib import Path
 
 from chaosblink.history import Event, Tail
 from chaosblink.injection.round_timeline import waiting_file_for
-from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement import run_promises
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_GOOD_OPERATIONS
 from chaosblink.platforms.file.method_settings import HOLD_FACTOR
 from chaosblink.recording import round_folder
 from chaosblink.recording.files import HOLD, TIMELINE
@@ -43,8 +43,10 @@ class FaultHold:
         self._watch = watch
         self._bound_s = bound_s
         self._patience_s = patience_s
-        fewest_probes_ns = int((FEWEST + 1) * slowest_ms * 1e6)  # a client needs FEWEST successes in a row
-        self._proof_ns = max(LONGEST_NS, fewest_probes_ns)
+        fewest_probes_ns = int(
+            (MIN_GOOD_OPERATIONS + 1) * slowest_ms * 1e6
+        )  # a client needs MIN_GOOD_OPERATIONS successes in a row
+        self._proof_ns = max(MAX_WINDOW_NS, fewest_probes_ns)
         """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()
         self._asked_at = 0
@@ -104,16 +106,16 @@ def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collectio
     """
 
     def counts(name: str) -> bool:
-        return name in checkers if checkers else checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY)
+        return name in checkers if checkers else get_checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY)
 
-    promised = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
+    promised = [each.on(target) for each in run_promises.promises_in_force(run) if experiment in each.experiments]
     return max((each.bound / 1000 for each in promised if counts(each.checker) and each.bound), default=0)
 
 
 def is_timed_from_fault_end(run: Path, experiment: str) -> bool:
     """Return whether a promise about this experiment measures its time from the end of the fault."""
     return any(
-        checker(promise.checker).kind is Kind.RECOVERY or promise.arguments.get("since") == "heal"
-        for promise in promises.of_run(run)
+        get_checker(promise.checker).kind is Kind.RECOVERY or promise.arguments.get("since") == "heal"
+        for promise in run_promises.promises_in_force(run)
         if experiment in promise.experiments
     )

@@ -33,7 +33,7 @@ from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import DEFAULT_TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, fault_names
 from chaosblink.instances import PlatformError, raise_if_any
-from chaosblink.judgement.deciding.outcome_rules import BROKEN
+from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.file.platform_file import Parts, parse_seconds
@@ -285,7 +285,7 @@ def _check_and_run(
             rules = rule_verdicts.apply_until_settled(target, progress) if needs_rules else []
         if options.find_load and rule_verdicts.failing_rule_names(rules):  # no load could pass
             click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing_rule_names([each])))
-            return BROKEN
+            return EXIT_BROKEN
         target.promised = resolver.resolve_on_platform(
             target, chosen, options
         ).promises  # a second run of --confirm keeps them

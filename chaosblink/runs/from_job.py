@@ -40,7 +40,9 @@ from chaosblink.system.terminal import is_verbose
 
 def needed_rights_notes(chosen: Experiment) -> list[str]:
     """Return a note for each further right that an experiment needs."""
-    return [f"(needs allow --also {right})" for fault, right in traits.rights().items() if fault in chosen.faults]
+    return [
+        f"(needs allow --also {right})" for fault, right in traits.required_rights().items() if fault in chosen.faults
+    ]
 
 
 def run(

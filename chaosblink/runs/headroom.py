@@ -13,15 +13,15 @@ from pathlib import Path
 from statistics import fmean, median
 
 from chaosblink.history import MACHINE_EVENT, Tail
-from chaosblink.judgement.checkers.slowness import SPARE_SHARE
-from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
+from chaosblink.judgement.checkers.slowness import MIN_SPARE_SHARE
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
 from chaosblink.recording.clients import Client
 
-STRETCH_NS = SHORTEST_NS
+STRETCH_NS = MIN_WINDOW_NS
 """Latencies and idle CPU are summed up over stretches of this length, 3 s."""
 RISE, JITTER_MS = 2.0, 50.0
 """A latency is steady while its median is at most this multiple of its recent best, plus this time."""
-RECENT_NS = 2 * LONGEST_NS
+RECENT_NS = 2 * MAX_WINDOW_NS
 """A latency that has stayed at a higher level for this long is steady again."""
 SAMPLES = 5
 """The fewest operations behind a median."""
@@ -49,7 +49,7 @@ class Headroom:
         if not self._idle:
             return []
         idle = fmean(share for _, share in self._idle)
-        return [f"this machine's cores are only {idle:.0%} idle"] if idle < SPARE_SHARE else []
+        return [f"this machine's cores are only {idle:.0%} idle"] if idle < MIN_SPARE_SHARE else []
 
 
 def _slowing_down(client: Client) -> str:

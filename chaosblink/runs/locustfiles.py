@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients import locust
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes.names import GRANTED_FILE, WITHOUT_RULES_FILE
 from chaosblink.runs.background_clients import LOCUSTFILE
@@ -149,7 +149,7 @@ def _why_unusable(trial: dict[str, Any]) -> str:
 
 def _never_succeeded(trial: dict[str, Any]) -> str:
     """Return the requests that never succeeded, each with its reason."""
-    return names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
+    return join_names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
 
 
 def _warnings(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
@@ -159,7 +159,7 @@ def _warnings(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
     if trial["fixed_count"] > locust.DEFAULT_USERS:
         yield f"fixed_count asks for {trial['fixed_count']} users, but {users}"
     if trial["left_out"]:
-        yield f"{names(trial['left_out'])} will not run, because {users}; move the tasks into another class"
+        yield f"{join_names(trial['left_out'])} will not run, because {users}; move the tasks into another class"
     if failed := _never_succeeded(trial):
         yield f"these requests fail without a fault: {failed}"
     if trial["errors"]:

@@ -14,7 +14,7 @@ from tempfile import TemporaryFile
 
 from chaosblink.instances import PlatformError
 from chaosblink.recording.files import HISTORY, JOURNAL, TIMELINE
-from chaosblink.recording.round_facts import Trouble
+from chaosblink.recording.round_facts import RecordingTrouble
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, repeating_in_background, until
@@ -37,7 +37,7 @@ class RecorderWatchdog:
         self._last_well_at = time.monotonic_ns()
         """When `look` last saw no trouble (ns). The recordings can be trusted up to then."""
         self._disk_was_full = False
-        self._trouble: Trouble | None = None
+        self._trouble: RecordingTrouble | None = None
 
     def add(self, recorder: ChildProcess, *files: str) -> ChildProcess:
         """Watch a recorder that writes these files of a round, and return it."""
@@ -50,7 +50,7 @@ class RecorderWatchdog:
         with repeating_in_background(self._try_disk, _LOOK_EVERY_S):
             yield
 
-    def look(self, error: BaseException | None = None) -> Trouble | None:
+    def look(self, error: BaseException | None = None) -> RecordingTrouble | None:
         """Return the trouble so far, if any. `error` is one that a full disk may have caused."""
         now = time.monotonic_ns()
         self._try_disk()
@@ -67,7 +67,7 @@ class RecorderWatchdog:
             self._last_well_at = now
             return None
         first_cause = self._trouble["why"] if self._trouble else why
-        self._trouble = Trouble(why=first_cause, since=self._last_well_at, damaged=damaged)
+        self._trouble = RecordingTrouble(why=first_cause, since=self._last_well_at, damaged=damaged)
         return self._trouble
 
     def check(self) -> None:

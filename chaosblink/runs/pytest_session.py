@@ -17,7 +17,7 @@ from chaosblink.publish import joining
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import is_strict
-from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, TESTS, Judgement
+from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, OWN_TESTS_LABEL, Judgement
 from chaosblink.report.wording import sentence
 
 _LONGEST = 600
@@ -39,7 +39,7 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
     a_test_has_failed = any(test["failed"] for test in tests)
     failures = {}
     for verdict in result.verdicts:
-        pytest_knows_it = verdict.component == TESTS and a_test_has_failed
+        pytest_knows_it = verdict.component == OWN_TESTS_LABEL and a_test_has_failed
         if verdict.key in result.failing and not pytest_knows_it:
             failures[verdict.key.lstrip("/")] = f"{sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
     return {"exit_code": result.code, "text": text.getvalue().strip(), "failures": failures}

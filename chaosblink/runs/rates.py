@@ -25,7 +25,7 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.recording import run_facts
-from chaosblink.recording.clients import SPARSE_MS
+from chaosblink.recording.clients import MAX_PROBE_INTERVAL_MS
 
 RATES_KEY = "rates"
 """The key in run.json, in the chart's values and in a platform file."""
@@ -300,7 +300,7 @@ def without_set_number(path: str) -> str:
 
 def _interval_factor(usual_ms: float, pace: int) -> int:
     """Return the factor on an interval. Beyond a half, a path is slowed only while it can still time an outage."""
-    while pace > HALF_PACE and usual_ms * pace > SPARSE_MS:
+    while pace > HALF_PACE and usual_ms * pace > MAX_PROBE_INTERVAL_MS:
         pace //= 2
     return pace
 

@@ -17,7 +17,7 @@ from chaosblink import components
 from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.conformance.live import apply_rules
 from chaosblink.history import read_events
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.readiness import broken_rules, rules_in_doubt
 from chaosblink.platforms import Target
 from chaosblink.recording import readiness, run_facts
@@ -61,7 +61,7 @@ def record_after_recovery(target: Target, before: Reading, folder: Path, progres
         return not (broken_rules(latest) or rules_in_doubt(latest))
 
     if not settled():
-        awaited = names([each.rule for each in (*broken_rules(latest), *rules_in_doubt(latest))])
+        awaited = join_names([each.rule for each in (*broken_rules(latest), *rules_in_doubt(latest))])
         progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
         with suppress(Timeout):
             until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)

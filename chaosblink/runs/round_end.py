@@ -1,9 +1,9 @@
 """Records the end of a round: what each server holds and has logged, the lost writes, and round.json.
 
 A round is one injection of a fault, and `folder` holds its recordings. Two groups of clients have written. Our own
-writers run for one round; some have deadlines (HISTORY) and some have none (PATIENT). The *stock clients* are ordinary
-client libraries, and run through all rounds of an experiment (`streams`). As in Jepsen, a *final read* lists the writes
-that one server holds at the end.
+writers run for one round; some have deadlines (HISTORY) and some have none (PATIENT_WRITES). The *stock clients* are
+ordinary client libraries, and run through all rounds of an experiment (`streams`). As in Jepsen, a *final read* lists
+the writes that one server holds at the end.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from chaosblink.clients.spec import Spec
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import FinalRead, Operation, WallClock, append_records, read_events, read_operations
-from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import Target
 from chaosblink.recording import round_facts
-from chaosblink.recording.files import FINAL_READS, HISTORY, LOGS, PATIENT, STOCK_READS, TIMELINE
+from chaosblink.recording.files import FINAL_READS, HISTORY, LOGS, PATIENT_WRITES, STOCK_READS, TIMELINE
 from chaosblink.recording.round_facts import RoundFacts
-from chaosblink.recording.stock_writes import merged
-from chaosblink.recording.unseen import without_bypasses
+from chaosblink.recording.stock_writes import merge_into_final_reads
+from chaosblink.recording.unseen import discount_bypassing_writes
 from chaosblink.runs import evidence
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.own_trouble import retry_if_disk_full
@@ -38,12 +38,12 @@ from chaosblink.runs.own_trouble import retry_if_disk_full
 def record_final_reads(folder: Path, spec: Spec, streams: BackgroundClients, facts: RoundFacts, t0: int) -> None:
     """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
     reads = read_all_stores(spec)
-    written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT)
+    written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT_WRITES)
     # A user's maintenance may have moved a store or changed our password. We then no longer see that store properly,
     # and what looks like a lost write may not be one.
     unseen = facts.get("unseen", {})
     if unseen:
-        written = without_bypasses(written, unseen, t0)
+        written = discount_bypassing_writes(written, unseen, t0)
         before_fault = [op for op in written if op.end < t0]
         reads = [unseen_stores.incomplete_if_inconclusive(read, unseen, before_fault) for read in reads]
     append_records(folder / FINAL_READS, reads)
@@ -52,13 +52,13 @@ def record_final_reads(folder: Path, spec: Spec, streams: BackgroundClients, fac
     append_records(folder / STOCK_READS, stock_reads)
     round_began = min((op.start for op in written), default=0)
     stock_writes = [op for op in stock_writes if op.start > round_began]
-    _list_lost_writes(folder, written + stock_writes, merged(reads, stock_reads, stock_writes))
+    _list_lost_writes(folder, written + stock_writes, merge_into_final_reads(reads, stock_reads, stock_writes))
 
 
 def _list_lost_writes(folder: Path, written: list[Operation], reads: list[FinalRead]) -> None:
     """If a server lacks acknowledged writes, list them in files for people. The verdict is computed later."""
     store_names = {read.store for read in reads}
-    by_server = [result for store in store_names for result in durability(written, reads, store)]
+    by_server = [result for store in store_names for result in compare_with_final_reads(written, reads, store)]
     if lost := {result.instance: result.lost for result in by_server if result.lost}:
         clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
         evidence.write_lost_writes(folder, written, lost, clock)

@@ -1,7 +1,7 @@
 """Shares out the recordings of the clients that span an experiment (`streams`) among the folders of its rounds.
 
 Each round injects one fault, and is judged from its own folder alone. A recording is a file of JSON lines, each an
-operation or an event. APPLICATIONS is that of the *stock clients*: ordinary client libraries, which may hang for long.
+operation or an event. STOCK_WRITES is that of the *stock clients*: ordinary client libraries, which may hang for long.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from typing import Any, NamedTuple
 
 from chaosblink.history import UNANSWERED_REASON, Tail
 from chaosblink.recording.clients import STOCK_PAUSE_MS
-from chaosblink.recording.files import APPLICATIONS, ARRIVALS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
+from chaosblink.recording.files import ARRIVALS, HISTORY, LOCUST_REQUESTS, OWN_REQUESTS, STOCK_WRITES, TIMELINE
 from chaosblink.runs.own_trouble import retry_if_disk_full
 
 _TIME_KEYS = {
     OWN_REQUESTS: ("due", "end"),
     HISTORY: ("due", "end"),
     TIMELINE: ("at", "at"),
-    LOAD: ("start", "end"),
+    LOCUST_REQUESTS: ("start", "end"),
     ARRIVALS: ("due", "end"),
-    APPLICATIONS: ("start", "end"),
+    STOCK_WRITES: ("start", "end"),
 }
 """For each file of the streams, the keys with a line's start and end."""
 _by_start = attrgetter("start")
@@ -70,7 +70,7 @@ def copy_into_rounds(streams: Path, spans: dict[Path, RoundSpan], ended: int) ->
             last = bisect_left(lines, cut, key=_by_start)
             begun_in_round = lines[first:last]
             chosen = [line for line in begun_in_round if line.end < cut]
-            if name == APPLICATIONS:
+            if name == STOCK_WRITES:
                 chosen += _hanging_writes(begun_in_round, cut)
             name_in_round = HISTORY if name == OWN_REQUESTS else name  # a user's locustfile is judged like our clients
             _merge(folder / name_in_round, chosen, start_key)

@@ -34,15 +34,15 @@ from chaosblink.history import SERVER_STATES_EVENT, Event, Tail, append_records,
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.round_timeline import TO_USER, waiting_file_for
 from chaosblink.instances import MANAGED_ENDPOINT
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.relapses import WATCH_S
-from chaosblink.judgement.checkers.windows import FEWEST
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.relapses import MAX_EXTRA_WATCH_S
+from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS
 from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.file.method_settings import Settings
 from chaosblink.recording import round_rules
 from chaosblink.recording.files import GO_FILE, HISTORY, JOURNAL, LOGS, SESSIONS, TIMELINE
-from chaosblink.recording.round_facts import Trouble
+from chaosblink.recording.round_facts import RecordingTrouble
 from chaosblink.runs import evidence, health_check, readiness, rejoining, round_clients, round_end, round_toolkit
 from chaosblink.runs.background_clients import SETTLES_WITHIN_S, BackgroundClients
 from chaosblink.runs.fault_hold import FaultHold, is_timed_from_fault_end, longest_bound_s
@@ -87,7 +87,7 @@ class RoundAttempt:
         self._logins = logins_of(self.clients.spec)
         self._settles_within = max(streams.settles_within(self.clients.timed), experiment.back_within_s)
         self._facts = round_clients.client_facts(self.clients, streams)
-        self._facts |= {"machine_watched": True, "rules": round_rules.CURRENT}
+        self._facts |= {"machine_watched": True, "rules": round_rules.CURRENT_RELEASE}
 
         # The hold keeps the fault in place until the clients are served again, or the accepted outage has passed.
         slowest_ms = max((path["interval_ms"] for path in self._facts["paths"].values()), default=0)
@@ -156,7 +156,9 @@ class RoundAttempt:
         self._wait_for_successes(writers, self.clients.patient)
         with suppress(FailedBaseline) if weakened else nullcontext():
             if unmet := self._streams.until_ready(writers, self._settles_within):
-                self._tell(f"injecting the fault after a wait of {self._settles_within:g} s, although {names(unmet)}")
+                self._tell(
+                    f"injecting the fault after a wait of {self._settles_within:g} s, although {join_names(unmet)}"
+                )
         round_toolkit.raise_if_ended(toolkit)
         self._mark("baseline", event="reached")
         time.sleep(self._planned.delay_ms / 1000)  # so that faults do not fall in step with periodic checks
@@ -189,11 +191,20 @@ class RoundAttempt:
             if self._lookout.look():
                 return []
             counts = {path.path: writers.succeeded(path.path) for path in paths}
-            return [f"{path} {count} of {FEWEST}" for path, count in counts.items() if count < FEWEST]
+            return [
+                f"{path} {count} of {MIN_GOOD_OPERATIONS}"
+                for path, count in counts.items()
+                if count < MIN_GOOD_OPERATIONS
+            ]
 
         psutil.cpu_percent()  # the next call returns how busy the machine was since this one
         try:
-            until(lambda: not lacking(), self._settles_within, f"{FEWEST} successes on every path at the start", 0.2)
+            until(
+                lambda: not lacking(),
+                self._settles_within,
+                f"{MIN_GOOD_OPERATIONS} successes on every path at the start",
+                0.2,
+            )
         except Timeout as timeout:
             hint = f"the machine was {psutil.cpu_percent():.0f}% busy"
             if errors := [op.reason for op in read_operations(self._folder / HISTORY) if op.reason]:
@@ -215,7 +226,7 @@ class RoundAttempt:
             unserved = self._hold.tend(giving_up=partial(self._note_states, under_fault=True))
             # Own trouble is only noted here, and raised later: to end the fault early would change its effect.
             if not self._lookout.look() and unserved:
-                self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
+                self._progress(f"  undoing the fault, although service is not normal: {join_names(unserved)}")
             return toolkit.ended
 
         self._released_at = time.monotonic_ns()
@@ -253,12 +264,12 @@ class RoundAttempt:
             recovery_counts_from = self._hold.ended or fault.bitten
         watch.hit(fault.injecting, recovery_counts_from)
         if self._is_maintenance and (troubles := watch.troubles()):
-            self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(troubles)}")
+            self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {join_names(troubles)}")
         troubles = self._wait_for_normal_service()
         if not troubles and self._wait_out_relapses():
             troubles = self._wait_for_normal_service()
         if troubles:
-            self._tell(f"service was not normal again within {self._settles_within:g} s: {names(troubles)}")
+            self._tell(f"service was not normal again within {self._settles_within:g} s: {join_names(troubles)}")
             self._note_states(under_fault=False)
         watch.forget([path.path for path in self.clients.timed])
         self._streams.recovered(self._folder, fault.injecting, normal=not troubles)
@@ -281,9 +292,14 @@ class RoundAttempt:
         calm = watch.calm_since(fault_last_changed)  # when every client had recovered once
         if not (doubts := watch.doubts(calm)):
             return False
-        self._progress(f"  watching for up to {WATCH_S:g} s more: {names(doubts)}")
+        self._progress(f"  watching for up to {MAX_EXTRA_WATCH_S:g} s more: {join_names(doubts)}")
         try:
-            until(lambda: self._lookout.look() or not watch.doubts(calm), WATCH_S, "rare failures have ceased", every=2)
+            until(
+                lambda: self._lookout.look() or not watch.doubts(calm),
+                MAX_EXTRA_WATCH_S,
+                "rare failures have ceased",
+                every=2,
+            )
         except Timeout:
             self._facts["in_doubt_since"] = calm
         return True
@@ -318,7 +334,7 @@ class RoundAttempt:
             partial(readiness.record_after_recovery, self._target, self._rules_before, self._folder, self._progress),
         )
 
-    def _salvage(self, trouble: Trouble) -> None:
+    def _salvage(self, trouble: RecordingTrouble) -> None:
         """Undo the fault and read the stores in spite of our own trouble, so that it hides no lost write."""
         self._progress(f"{self._planned.experiment}: in round {self._planned.round}, {trouble['why']}")
         self._streams.spoilt(self._folder, self._released_at)

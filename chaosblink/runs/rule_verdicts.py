@@ -13,14 +13,14 @@ from contextlib import suppress
 from pathlib import Path
 
 from chaosblink.conformance.live import apply_rules
-from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.kubernetes.names import POD_MOUNTS_FOLDER, WITHOUT_RULES_FILE, in_pod
-from chaosblink.recording import verdicts
+from chaosblink.recording import verdict_files
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
-from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, Judgement, Measured, Verdict
 from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
 from chaosblink.waiting import Timeout, until
 
@@ -47,12 +47,13 @@ def apply_until_settled(target: Target, progress: Callable[[str], None]) -> list
         return not failing_rule_names(results)
 
     if awaited := failing_rule_names(results):
-        progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {names(awaited)}")
+        progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {join_names(awaited)}")
         with suppress(Timeout):
             until(all_hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
     if still_failing := failing_rule_names(results):
         progress(
-            f"the run will fail because of {names(still_failing)}; to accept a rule, give a reason in `{RULES_OFF}`"
+            f"the run will fail because of {join_names(still_failing)}; "
+            f"to accept a rule, give a reason in `{RULES_OFF}`"
         )
     return results
 
@@ -65,7 +66,7 @@ def failing_rule_names(results: Iterable[RuleResult]) -> list[str]:
 def write_verdicts(results: list[RuleResult], command: str, run: Path) -> None:
     """Write the rules' verdicts into a run's folder, unless no rule applies. `command` applies them again."""
     if results:
-        verdicts.write(run / CONFORMANCE, [verdict_on_rule(each, command) for each in results])
+        verdict_files.write(run / CONFORMANCE, [verdict_on_rule(each, command) for each in results])
 
 
 def verdict_on_rule(result: RuleResult, command: str) -> Verdict:
@@ -77,7 +78,7 @@ def verdict_on_rule(result: RuleResult, command: str) -> Verdict:
     else:
         why = result.line().removeprefix(f"{result.component}: ")
     return Verdict(
-        experiment=SUITES,  # the name for verdicts that belong to no experiment
+        experiment=CONFORMANCE_LABEL,  # the name for verdicts that belong to no experiment
         promise=result.rule,
         sentence=result.title,
         component=result.component,

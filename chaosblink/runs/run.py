@@ -26,11 +26,11 @@ from chaosblink.experiments.options import Options
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
-from chaosblink.judgement import attempts, promises, reruns, verdicts
-from chaosblink.judgement.checkers.slowness import TOO_SMALL
+from chaosblink.judgement import assertions, attempts, experiment_verdicts, reruns, run_promises, verdicts
+from chaosblink.judgement.checkers.slowness import MACHINE_TOO_SMALL_TEXT
 from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
-from chaosblink.judgement.deciding.outcome_rules import BROKEN, INTERRUPTED
+from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN, EXIT_INTERRUPTED
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render
@@ -102,14 +102,16 @@ def run_experiments(
         return load_search.find_highest_load(target, chosen, options, progress, partial(_run_once, target, chosen))
     folder = run_folder.reserve_folder(target.kind)
     code = _run_once(target, chosen, options, folder, earlier, afterwards)
-    if not options.confirm or code != BROKEN:
+    if not options.confirm or code != EXIT_BROKEN:
         return code
     if decide(folder).grounds.known.above_ceiling:  # a failure of `--known` was worse than that list accepts
         return code
-    if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
+    if broken := reruns.experiments_to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
-        second_code = _run_once(target, again, options, reruns.second(folder), replace(earlier, baseline=None))
+        second_code = _run_once(
+            target, again, options, reruns.second_run_folder(folder), replace(earlier, baseline=None)
+        )
         if second_code == 0:
             _record_unconfirmed_failures(folder, broken)
     return decide(folder).code
@@ -117,8 +119,8 @@ def run_experiments(
 
 def _record_unconfirmed_failures(first: Path, repeated: tuple[str, ...]) -> None:
     """Store which failures of the first run its second run has tried and not confirmed."""
-    with circumstances.changed(first) as stored:
-        stored.passed_again = not_confirmed(decide(first), decide(reruns.second(first)), repeated)
+    with circumstances.editing(first) as stored:
+        stored.passed_again = not_confirmed(decide(first), decide(reruns.second_run_folder(first)), repeated)
     click.echo(f"The first run failed, and its report stays so: {render(first)}")
     click.echo("\n".join(outcome_words.notes(decide(first))))
 
@@ -141,7 +143,7 @@ def _run_once(
             _run_plugin_suites(session)
         if afterwards and not read_run(folder).plan.get("stopped"):
             terminal.close()
-            with circumstances.under_way(folder):
+            with circumstances.failed_until_finished(folder):
                 afterwards(folder)
     finally:
         terminal.close()
@@ -155,13 +157,13 @@ def _run_plugin_suites(session: Session) -> None:
     """Run the tests that other packages add (`chaosblink.suites`). A suite that fails leaves a failed test."""
     for name, try_suite in plugins.load_all("suites").items():
         before = own_tests.read(session.folder)
-        if (code := try_suite(session)) == INTERRUPTED:
+        if (code := try_suite(session)) == EXIT_INTERRUPTED:
             raise KeyboardInterrupt
         added = {each.result for each in own_tests.read(session.folder) if each not in before}
-        has_recorded_its_failure = code == BROKEN and added & {"fail", "unknown"}
+        has_recorded_its_failure = code == EXIT_BROKEN and added & {"fail", "unknown"}
         if code and not has_recorded_its_failure:
             why = f"the suite `{name}` ended with exit code {code}"
-            circumstances.fail(
+            circumstances.add_failure(
                 session.folder, circumstances.RunFailure(f"{name}-tests-pass", "Your own tests pass", why)
             )
 
@@ -177,7 +179,7 @@ class Recording:
         """Raise AssertionError with what was measured, unless the promise was kept in every round."""
         import pytest  # only tests call this
 
-        verdicts.keeps(self.verdicts, promise, self.experiment, not_run=pytest.skip)
+        assertions.assert_kept(self.verdicts, promise, self.experiment, not_run=pytest.skip)
 
 
 @contextmanager
@@ -197,7 +199,7 @@ def open_session(
             progress(f"a fault of an earlier run was undone: {undone}")
         try:
             with closing(Session(target, chosen, options, progress, folder)) as session:
-                until_undone.enter_context(circumstances.under_way(session.folder))
+                until_undone.enter_context(circumstances.failed_until_finished(session.folder))
                 yield session
         finally:
             for undone in rollback(target):
@@ -236,8 +238,8 @@ class Session:
         offered = {scope.OFFERED: resolver.count_offered(target, chosen)}
         self.folder = run_folder.create(target, recorded_options, folder=folder, facts=load | offered)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
-        promises.store(self.folder, resolved.promises)
-        with circumstances.changed(self.folder) as stored:
+        run_promises.store_promises(self.folder, resolved.promises)
+        with circumstances.editing(self.folder) as stored:
             stored.known = known.read(options.known) if options.known else []
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
@@ -272,13 +274,13 @@ class Session:
             self._recordings[name] = Recording(name, judged or self._judge(name)[0])
         return self._recordings[name]
 
-    def _judge(self, name: str) -> tuple[list[Verdict], dict[int, attempts.Cause]]:
+    def _judge(self, name: str) -> tuple[list[Verdict], dict[int, attempts.RepeatCause]]:
         """Return an experiment's verdicts so far, and the planned rounds that need another attempt."""
         recorded = read_run(self.folder, only=name)
-        promised = promises.of_run(self.folder)
-        checked = verdicts.check_rounds(recorded, recorded.experiments[0], promised)
-        judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promised, checked)
-        return judged, attempts.due(checked, self._options.strict, self._options.slow_machine)
+        promised = run_promises.promises_in_force(self.folder)
+        checked = experiment_verdicts.judge_rounds(recorded, recorded.experiments[0], promised)
+        judged = experiment_verdicts.judge_experiment(recorded, recorded.experiments[0], promised, checked)
+        return judged, attempts.rounds_to_repeat(checked, self._options.strict, self._options.slow_machine)
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> list[Verdict]:
         """Run the rounds, repeat each up to twice if it needs another attempt, and return the verdicts."""
@@ -299,7 +301,9 @@ class Session:
             due = []
             for number, each in enumerate(repeated, next_number):
                 self._progress(f"{chosen.name}: round {each.round} is repeated, because {causes[each.round]}")
-                due.append(replace(plan.repeat_of(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
+                due.append(
+                    replace(plan.repeat_of(each, number), retimes=causes[each.round] is attempts.RepeatCause.UNTIMED)
+                )
 
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended. New clients start after a false start or our own trouble."""
@@ -318,7 +322,7 @@ class Session:
                 return self._finish(chosen, [set_aside(self.folder, unfinished[0], error), *unfinished[1:]])
             elif isinstance(error, FalseStart) and error.slowness:
                 set_aside(self.folder, unfinished[0], error)
-                self._stop(f"{TOO_SMALL} (work took {error.slowness:.1f} times as long)")
+                self._stop(f"{MACHINE_TOO_SMALL_TEXT} (work took {error.slowness:.1f} times as long)")
             else:
                 self._ended_early(chosen, unfinished[0], str(error))
                 if isinstance(error, FailedBaseline) and not unfinished[0].repeats:
@@ -371,8 +375,8 @@ def _recorded_options(options: Options, folder: Path | None, chosen: list[str], 
     recorded = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
     flags = ("confirm", "slow_machine", "deletes_data", "if_possible")
     recorded |= {name: True for name in flags if getattr(options, name)}
-    if folder and folder.name.endswith(reruns.AGAIN):
-        recorded["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
+    if folder and folder.name.endswith(reruns.SECOND_RUN_SUFFIX):
+        recorded["second_try_after_failed_run"] = folder.name.removesuffix(reruns.SECOND_RUN_SUFFIX)
     if options.needs_all:
         recorded[ASKED_FOR] = chosen
     return recorded | {"experiments": possible}

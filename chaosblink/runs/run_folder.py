@@ -26,7 +26,7 @@ from chaosblink import __version__
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import run_facts
-from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS, PAGE
+from chaosblink.recording.files import CACHE_USE, FORM_LOGINS, OPTIONAL_RECORDINGS, PAGE
 from chaosblink.recording.run_facts import RunFacts
 from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
@@ -143,7 +143,7 @@ def create(
         "commit": commit(),
         "command": _redacted_command_line(sys.argv),
         # The optional files that this run records. A platform that has the two exceptions adds them in its facts.
-        "records": [name for name in ADDED if name not in (CACHE_USE, FORM_LOGINS)],
+        "records": [name for name in OPTIONAL_RECORDINGS if name not in (CACHE_USE, FORM_LOGINS)],
         "options": options,
         "seed": options["seed"],
         "values": redacted_values(target.settings),
@@ -161,7 +161,7 @@ def create(
 def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
     from chaosblink.judgement.deciding.outcome import decide
-    from chaosblink.judgement.reruns import AGAIN
+    from chaosblink.judgement.reruns import SECOND_RUN_SUFFIX
     from chaosblink.publish.outputs import print_table, publish
 
     if context := click.get_current_context(silent=True):
@@ -177,7 +177,9 @@ def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None
     if is_new:
         print_table(folder)
     click.echo(f"report: {page}")
-    is_confirming_run = folder.name.endswith(AGAIN)  # the second run of `--confirm` does not change the verdict
+    is_confirming_run = folder.name.endswith(
+        SECOND_RUN_SUFFIX
+    )  # the second run of `--confirm` does not change the verdict
     if os.environ.get(_VERDICT_FILE) and not is_confirming_run:
         write_verdict_file(decide(folder).word, page)
 

@@ -28,8 +28,8 @@ def choose(
 
     `folder` is the run's, and `loses_a_node` says that one of its experiments breaks a whole Kubernetes node.
     """
-    if folder and folder.name.endswith(reruns.AGAIN):
-        first_run = folder.with_name(folder.name.removesuffix(reruns.AGAIN))
+    if folder and folder.name.endswith(reruns.SECOND_RUN_SUFFIX):
+        first_run = folder.with_name(folder.name.removesuffix(reruns.SECOND_RUN_SUFFIX))
         return rates.recorded_rates(first_run)
     chosen = default_load.choose_rates(target, loses_a_node)
     load = options.load

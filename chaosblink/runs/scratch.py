@@ -27,7 +27,7 @@ from chaosblink.maintenance import unseen_stores
 from chaosblink.platforms import Target
 from chaosblink.recording import round_facts
 from chaosblink.recording.files import LEFT_BEHIND
-from chaosblink.recording.round_facts import Unseen
+from chaosblink.recording.round_facts import UnseenStore
 from chaosblink.runs import scratch_ledger
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.scratch_ledger import ScratchNote
@@ -100,12 +100,12 @@ def _end_sessions(logins: Logins) -> list[str]:
     return [f"{line}; end them at the provider, or let them expire" for line in logins.end_remaining()]
 
 
-def _unseen_stores(written: list[Spec]) -> dict[str, Unseen]:
+def _unseen_stores(written: list[Spec]) -> dict[str, UnseenStore]:
     """Return the stores that a maintenance has moved or locked us out of. Waiting for their servers would not help."""
     return round_facts.read(Path(written[-1].folder)).get("unseen", {}) if written else {}
 
 
-def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:
+def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[str, UnseenStore]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
     left: dict[str, None] = {}
     new_leaders = unseen_stores.servers_to_read([], unseen)

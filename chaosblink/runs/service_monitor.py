@@ -23,9 +23,9 @@ from typing import Any
 from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
-from chaosblink.judgement.checkers.failures import commonest_errors, described
-from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
-from chaosblink.recording.clients import Client, as_operation, gathered
+from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_GOOD_OPERATIONS, MIN_WINDOW_NS, fills_a_window
+from chaosblink.recording.clients import Client, build_clients, locust_request_as_operation
 from chaosblink.waiting import Timeout, until
 
 TOLERANCE_SHARE = 0.5
@@ -34,7 +34,7 @@ LOOK_EVERY_S = 0.5
 """Seconds between two looks at the clients."""
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
-KEEP_OPERATIONS_NS = 18 * LONGEST_NS
+KEEP_OPERATIONS_NS = 18 * MAX_WINDOW_NS
 """Operations after the fault are forgotten at this age, so that a long round needs little time and memory."""
 
 
@@ -91,20 +91,20 @@ class ServiceMonitor:
         without_window = [why for client in clients if (why := _why_not_served(client, self._recovery_from, now))]
         if without_window or not self._fault_begun or not latency:
             return without_window
-        calm = service.calm_since(clients, self._recovery_from)
+        calm = service.time_all_recovered(clients, self._recovery_from)
         return [
             str(fact)
             for client in clients
-            if (fact := service.abnormal(client, self._fault_begun, calm, TOLERANCE_SHARE))
+            if (fact := service.degradation_at_end(client, self._fault_begun, calm, TOLERANCE_SHARE))
         ]
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
-        return service.calm_since(self.clients(), fault_over)
+        return service.time_all_recovered(self.clients(), fault_over)
 
     def doubts(self, calm: int) -> list[str]:
         """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""
-        return relapses.doubts(self.clients(), self._fault_begun, calm)
+        return relapses.reasons_to_keep_watching(self.clients(), self._fault_begun, calm)
 
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
         """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""
@@ -121,12 +121,12 @@ class ServiceMonitor:
 
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
         stock = (Operation(**line) for line in self._stock_file.new_lines())
-        load = (as_operation(next(self._numbers), line) for line in self._load_file.new_lines())
+        load = (locust_request_as_operation(next(self._numbers), line) for line in self._load_file.new_lines())
         # A prober's named requests are all kept: `_why_not_served` needs the last of each name, however old it is.
         self._probes = [op for op in chain(self._probes, probes) if op.request or needed(op)]
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
-        clients = gathered(self._paths, self._probes, self._stock, self._load).values()
+        clients = build_clients(self._paths, self._probes, self._stock, self._load).values()
         return [client for client in clients if _component(client) not in self._ignored]
 
 
@@ -159,15 +159,19 @@ def _why_not_served(client: Client, since: int, now: int) -> str:
     longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms
     if not operations or now - max(op.end for op in operations) > longest_silence_ms * 1e6:
         return f"{client.title} gets no answer"
-    if errors := service.failing(replace(client, operations=operations), strays=0):  # no stray failure is tolerated
+    if errors := service.errors_in_last_window(
+        replace(client, operations=operations), strays=0
+    ):  # no stray failure is tolerated
         return str(errors)
     for request, alike in client.by_request().items():
         if alike[-1].outcome != "ok":
-            return f"{described(client, request)} has not succeeded since it failed{commonest_errors(alike[-1:])}"
+            return f"{client_label(client, request)} has not succeeded since it failed{errors_as_suffix(alike[-1:])}"
     streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
     newest, oldest = streak[0], streak[-1]
-    if newest.end - since < SHORTEST_NS:
+    if newest.end - since < MIN_WINDOW_NS:
         return f"{client.title} has not been active for long enough"
-    if client.is_prober and not (len(streak) >= FEWEST and fills_a_window(len(streak), newest.start - oldest.start)):
+    if client.is_prober and not (
+        len(streak) >= MIN_GOOD_OPERATIONS and fills_a_window(len(streak), newest.start - oldest.start)
+    ):
         return f"{client.title} has had only {len(streak)} good operations in a row"
     return ""

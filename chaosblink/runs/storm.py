@@ -19,7 +19,7 @@ from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import DEFAULT_TTL_S, inject
 from chaosblink.injection.round_timeline import ROUND_VARIABLE, add_event
-from chaosblink.judgement.checkers.storm import IN_A_ROW
+from chaosblink.judgement.checkers.storm import LOGINS_IN_A_ROW
 from chaosblink.platforms import PlatformError, Target, in_cluster, open_target
 from chaosblink.platforms.holding import exclusive_use
 from chaosblink.platforms.selectors import SEED_VARIABLE
@@ -80,7 +80,7 @@ def _time_for_logins_s() -> float:
         return 0
     run_folder = Path(os.environ[ROUND_VARIABLE]).parents[1]
     login = rates.recorded_rates(run_folder).paths.get(rates.LOGIN_PATH)
-    return IN_A_ROW * login.interval_ms / 1000 if login else 0
+    return LOGINS_IN_A_ROW * login.interval_ms / 1000 if login else 0
 
 
 def _pause(seconds: float) -> None:

@@ -35,16 +35,16 @@ def take_away(
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """
     with errors_fail_activity():
-        can_take_away = bool(recording_traits.of(fault).done)  # only such faults have this word, as in `killed`
+        can_take_away = bool(recording_traits.of_fault(fault).done)  # only such faults have this word, as in `killed`
         if not can_take_away:
-            able = [name for name, traits in recording_traits.of_engine().items() if traits.done]
+            able = [name for name, traits in recording_traits.of_builtin_faults().items() if traits.done]
             raise PlatformError(f"take_away: fault takes {', '.join(able)}, not {fault!r}")
         target = open_target()
         chosen = members(target, group) if group else selectors.resolve(target, victim)
         if whole_machine:
             machines = {_machine(target, each) for each in chosen}
             chosen = [each for each in target.instances() if _machine(target, each) in machines]
-    until_undone = recording_traits.of(fault).lasting  # arguments that keep the fault from ending by itself
+    until_undone = recording_traits.of_fault(fault).lasting  # arguments that keep the fault from ending by itself
     return [inject_fault(fault, selector_of(batch), ttl, **until_undone) for batch in _batches(chosen)]
 
 

@@ -11,64 +11,48 @@ of the two sets of rounds, whichever gives the more serious one.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from statistics import median
 
 from chaosblink.recording.snapshot import Experiment, Figure, Snapshot
-from chaosblink.recording.verdicts import FAIL, NOT_TIMED, PASS, UNKNOWN
+from chaosblink.recording.verdicts import FAIL, PASS, UNKNOWN
 from chaosblink.signoff import differences, slowdown
 from chaosblink.signoff.differences import Difference
-from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
+from chaosblink.signoff.figure_change import (
+    BETTER,
+    MOST_SERIOUS_FIRST,
+    NEW,
+    NEWLY_BROKEN,
+    NO_CHANGE,
+    NOT_COMPARABLE,
+    NOT_RUN,
+    TOO_FEW_ROUNDS,
+    VERDICTS_WITHOUT_FIGURE,
+    WORSE,
+    Change,
+)
+from chaosblink.signoff.rank_test import (
+    ALPHA,
+    RankTestResult,
+    has_enough_rounds,
+    holm_correction,
+    rank_test,
+    rounds_needed,
+)
+from chaosblink.signoff.run_regressions import (
+    collapsed_capacity,
+    experiments_left_out,
+    lighter_load,
+    rules_no_longer_holding,
+    tests_no_longer_run,
+)
 
-WORSE, BROKEN, BETTER, NEW, NOT_RUN = "worse", "newly broken", "better", "new", "not run"
-UNCLEAR, TOO_FEW, SAME = "not comparable", "too few rounds", "no change found"
-ORDER = (WORSE, BROKEN, UNCLEAR, BETTER, TOO_FEW, NEW, NOT_RUN, SAME)
-"""The words for a change, the most serious first."""
-
-COLLAPSED = 0.5
-"""A capacity is worse at this share of the old one. A run measures it once, so a smaller change may be chance."""
-LIGHTER = 0.75
-"""Below this share of the old load, a run is an easier test, and cannot show that nothing is worse."""
-LOAD = "load"
-"""The key of the change that reports such an easier test."""
-NO_FIGURE = {UNKNOWN: "it could not be judged", NOT_TIMED: "the machine was too busy or too slow to time it"}
-"""The verdicts that leave a promise without a usable figure, each with its reason."""
-_REJOINS = "redundant"
+_REJOIN_MARK = "redundant"
 """A part of the id of each promise about how soon a server rejoins.
 
 A healthy server may have to wait for a periodic check first, so a few slow rounds do not show a regression.
 """
-
-
-@dataclass(frozen=True, slots=True)
-class Change:
-    """What became of one figure. `old` or `new` is None if only one run has it."""
-
-    key: str
-    """Usually `experiment/promise`."""
-    word: str
-    """One of ORDER."""
-    old: Figure | None
-    new: Figure | None
-    why: str = ""
-    ranked: Ranked | None = None
-    """The result of the rank test, if the figure varies."""
-    p: float | None = None
-    """The test's p in the direction of the change, corrected for the number of figures."""
-
-    @property
-    def has_two_rules(self) -> bool:
-        """Whether it is an outage, and only one of the runs counted delayed requests as a part of it."""
-        return bool(self.old and self.new and self.old.counts_held != self.new.counts_held)
-
-    @property
-    def suspect(self) -> bool:
-        """Whether every new round is above every old one, with a shift that would count in a longer run."""
-        if self.has_two_rules or not self.old or not self.ranked:
-            return False
-        all_are_higher = self.ranked.delta == 1
-        return all_are_higher and slowdown.matters(self.old, self.ranked)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,12 +82,12 @@ class Comparison:
     @property
     def obstacle(self) -> str:
         """Why a regression may have been missed for lack of comparable figures; empty if there is no such reason."""
-        return self.refused or next((f"{change.key}: {change.why}" for change in self.of(UNCLEAR)), "")
+        return self.refused or next((f"{change.key}: {change.why}" for change in self.of(NOT_COMPARABLE)), "")
 
     @property
     def left_out(self) -> list[str]:
         """The experiments that only the old run has judged."""
-        return _left_out(self.old, self.new)
+        return experiments_left_out(self.old, self.new)
 
     @property
     def other_rates(self) -> str:
@@ -123,74 +107,74 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
 
     A `partial` run may leave out the conformance suites as a whole.
     """
-    if why := _refusal(old, new):
+    if why := _why_not_comparable(old, new):
         return Comparison(old, new, refused=why)
     keys = list(new.figures | old.figures)
     tests = {
-        key: rank_test(old.figures[key].known, new.figures[key].known)
+        key: rank_test(old.figures[key].measured_values, new.figures[key].measured_values)
         for key in keys
         if _can_be_ranked(old.figures.get(key), new.figures.get(key))
     }
     p_values = _corrected_p_values(tests)
-    changes = [*_collapsed_capacity(old, new), *_lighter_load(old, new), *_lost_rules(old, new)]
-    no_longer_run = _lost_tests(old, new, partial)
+    changes = [*collapsed_capacity(old, new), *lighter_load(old, new), *rules_no_longer_holding(old, new)]
+    no_longer_run = tests_no_longer_run(old, new, partial)
     for key in keys:
-        change = no_longer_run.get(key) or _by_verdicts(key, old.figures.get(key), new.figures.get(key))
+        change = no_longer_run.get(key) or _change_by_verdicts(key, old.figures.get(key), new.figures.get(key))
         if test := tests.get(key):
-            word, why = _by_rounds(old, new, key, test, p_values[key], tested=len(tests))
-            is_more_serious = ORDER.index(word) < ORDER.index(change.word)
+            word, why = _word_by_rounds(old, new, key, test, p_values[key], tested=len(tests))
+            is_more_serious = MOST_SERIOUS_FIRST.index(word) < MOST_SERIOUS_FIRST.index(change.word)
             if is_more_serious:
                 change = replace(change, word=word, why=why or change.why)
             change = replace(change, ranked=test, p=p_values[key])
-        elif change.word == SAME and _hides_slowdown(change, tested=len(tests)):
-            change = replace(change, word=TOO_FEW)
-        if change.has_two_rules and change.word in (WORSE, BROKEN, BETTER):
-            change = replace(change, word=UNCLEAR, why="only one of the runs counted held requests as an outage")
+        elif change.word == NO_CHANGE and _hides_slowdown(change, tested=len(tests)):
+            change = replace(change, word=TOO_FEW_ROUNDS)
+        if change.has_two_rules and change.word in (WORSE, NEWLY_BROKEN, BETTER):
+            change = replace(change, word=NOT_COMPARABLE, why="only one of the runs counted held requests as an outage")
         changes.append(change)
-    return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+    return Comparison(old, new, sorted(changes, key=lambda change: MOST_SERIOUS_FIRST.index(change.word)))
 
 
-def _corrected_p_values(tests: dict[str, Ranked]) -> dict[str, float]:
+def _corrected_p_values(tests: dict[str, RankTestResult]) -> dict[str, float]:
     """Return each test's p in the direction of its shift, corrected for the number of tests."""
-    p_greater = holm({key: test.p_greater for key, test in tests.items()})
-    p_less = holm({key: test.p_less for key, test in tests.items()})
+    p_greater = holm_correction({key: test.p_greater for key, test in tests.items()})
+    p_less = holm_correction({key: test.p_less for key, test in tests.items()})
     return {key: p_greater[key] if test.shift > 0 else p_less[key] for key, test in tests.items()}
 
 
-def good_rounds(baseline: Snapshot, experiments: Collection[str] = ()) -> int:
+def recommended_rounds(baseline: Snapshot, experiments: Collection[str] = ()) -> int:
     """Return how many rounds of these experiments each of two runs should have."""
     return max(rounds_needed(len(_round_counts(baseline, experiments))), slowdown.ROUNDS_FOR_DOUBLING)
 
 
-def rounds_against(baseline: Snapshot, experiments: Collection[str] = ()) -> int | None:
+def rounds_needed_against(baseline: Snapshot, experiments: Collection[str] = ()) -> int | None:
     """Return the rounds that a run of these experiments needs to rule out a slowdown since this baseline.
 
     A new run makes up for a short baseline with up to twice as many rounds. If that is not enough, it gets None.
     """
     round_counts = _round_counts(baseline, experiments)
-    recommended = good_rounds(baseline, experiments)
+    recommended = recommended_rounds(baseline, experiments)
     old_rounds = min(round_counts, default=recommended)
     for new_rounds in range(recommended, 2 * recommended + 1):
-        if can_tell(old_rounds, new_rounds, figures=len(round_counts)):
+        if has_enough_rounds(old_rounds, new_rounds, figures=len(round_counts)):
             return new_rounds
     return None
 
 
 def _round_counts(baseline: Snapshot, experiments: Collection[str]) -> list[int]:
     """Return the number of rounds of each figure that will probably go through the rank test."""
-    usable = [figure for figure in baseline.figures.values() if figure.verdict not in NO_FIGURE]
+    usable = [figure for figure in baseline.figures.values() if figure.verdict not in VERDICTS_WITHOUT_FIGURE]
     chosen = [figure for figure in usable if figure.experiment in experiments]
     if not chosen:  # no experiment was named, or the baseline has none of them
         chosen = usable
-    return [len(figure.known) for figure in chosen if _is_likely_to_vary(figure)]
+    return [len(figure.measured_values) for figure in chosen if _is_likely_to_vary(figure)]
 
 
 def _is_likely_to_vary(figure: Figure) -> bool:
     """Return whether a figure is a measured time, or another measurement that has already varied."""
-    return figure.is_time or (figure.sampled and len(set(figure.known)) > 1)
+    return figure.is_time or (figure.sampled and len(set(figure.measured_values)) > 1)
 
 
-def _refusal(old: Snapshot, new: Snapshot) -> str:
+def _why_not_comparable(old: Snapshot, new: Snapshot) -> str:
     """Return why two runs cannot be compared at all; empty if they can."""
     if old.target != new.target:
         return f"the targets differ ({old.target}, now {new.target})"
@@ -199,71 +183,71 @@ def _refusal(old: Snapshot, new: Snapshot) -> str:
     return "" if old.figures.keys() & new.figures.keys() else "the runs have no experiment in common"
 
 
-def _left_out(old: Snapshot, new: Snapshot) -> list[str]:
-    return sorted((old.judged_experiments - new.judged_experiments) & old.experiments.keys())
-
-
-def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
+def _change_by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
     """Return what the verdicts alone say: one round breaks a promise, so that needs no statistics."""
     if not new:
         return Change(key, NOT_RUN, old, new)
     if not old and new.about_data and new.verdict == FAIL:
-        return Change(key, BROKEN, old, new, "a new promise about the data is broken")
+        return Change(key, NEWLY_BROKEN, old, new, "a new promise about the data is broken")
     if not old:
         return Change(key, NEW, old, new, "the promise is broken" if new.verdict == FAIL else "")
     if new.verdict == FAIL and old.verdict != FAIL:
-        return Change(key, BROKEN, old, new, "the promise is now broken")
+        return Change(key, NEWLY_BROKEN, old, new, "the promise is now broken")
     for which, figure in (("new", new), ("old", old)):
-        if figure.verdict in NO_FIGURE:
-            return Change(key, UNCLEAR, old, new, f"{_why_no_figure(figure)} in the {which} run")
+        if figure.verdict in VERDICTS_WITHOUT_FIGURE:
+            return Change(key, NOT_COMPARABLE, old, new, f"{_why_no_figure(figure)} in the {which} run")
     if old.unit != new.unit:
-        return Change(key, UNCLEAR, old, new, f"its unit was {old.unit}")
+        return Change(key, NOT_COMPARABLE, old, new, f"its unit was {old.unit}")
     if (old.verdict, new.verdict) == (FAIL, PASS) and old.bound == new.bound:
         return Change(key, BETTER, old, new, "the promise was broken and is now kept")
     if new.verdict == FAIL and None in new.rounds and None not in old.rounds:
-        return Change(key, UNCLEAR, old, new, "a round of the new run has no figure")
-    return Change(key, SAME, old, new)
+        return Change(key, NOT_COMPARABLE, old, new, "a round of the new run has no figure")
+    return Change(key, NO_CHANGE, old, new)
 
 
 def _why_no_figure(figure: Figure) -> str:
     if figure.verdict == UNKNOWN and (missing := figure.rounds.count(None)):
         return f"it could not be judged in {missing} of {len(figure.rounds)} rounds"
-    return NO_FIGURE[figure.verdict]
+    return VERDICTS_WITHOUT_FIGURE[figure.verdict]
 
 
 def _can_be_ranked(old: Figure | None, new: Figure | None) -> bool:
     """Return whether there is something to test; a constant figure would only weaken the test of the others."""
     if not old or not new or old.unit != new.unit:
         return False
-    are_measured = all(each.sampled and each.known and each.verdict not in NO_FIGURE for each in (old, new))
-    return are_measured and len({*old.known, *new.known}) > 1
+    are_measured = all(
+        each.sampled and each.measured_values and each.verdict not in VERDICTS_WITHOUT_FIGURE for each in (old, new)
+    )
+    return are_measured and len({*old.measured_values, *new.measured_values}) > 1
 
 
-def _by_rounds(old: Snapshot, new: Snapshot, key: str, test: Ranked, p: float, tested: int) -> tuple[str, str]:
+def _word_by_rounds(
+    old: Snapshot, new: Snapshot, key: str, test: RankTestResult, p: float, tested: int
+) -> tuple[str, str]:
     """Return the word that a figure's rounds earn, and the reason if it is not the rank test.
 
     `tested` is the number of figures that went through that test.
     """
     before, now = old.figures[key], new.figures[key]
-    old_median = max(median(before.known), 1)  # at least 1, because it is a divisor
+    old_median = max(median(before.measured_values), 1)  # at least 1, because it is a divisor
     growth_factor = 1 + test.shift / old_median
-    is_about_rejoining = _REJOINS in key
+    is_about_rejoining = _REJOIN_MARK in key
     why = ""
-    if p <= ALPHA and slowdown.matters(before, test):
+    if p <= ALPHA and slowdown.is_large_shift(before, test):
         word = WORSE if test.shift > 0 else BETTER
     elif not is_about_rejoining and slowdown.has_doubled(before, now):
         word = WORSE
         why = "every round is slower than before, and the median has doubled"
     elif not is_about_rejoining and (tail := slowdown.slow_tail(before, now)):
         word = WORSE
-        why = f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
-        growth_factor = min(tail) / max(*before.known, 1)
-    elif can_tell(len(before.known), len(now.known), tested):
-        word = SAME
+        why = f"{len(tail)} of {len(now.measured_values)} rounds took over twice as long as the worst old one"
+        growth_factor = min(tail) / max(*before.measured_values, 1)
+    elif has_enough_rounds(len(before.measured_values), len(now.measured_values), tested):
+        word = NO_CHANGE
     else:
-        word = TOO_FEW
-    if now.is_in_ms and (other_cause := _other_cause(old, new, key, word, growth_factor)):
-        return UNCLEAR, other_cause
+        word = TOO_FEW_ROUNDS
+    if now.is_in_ms and (other_cause := _cause_outside_platform(old, new, key, word, growth_factor)):
+        return NOT_COMPARABLE, other_cause
     return word, why
 
 
@@ -271,10 +255,10 @@ def _hides_slowdown(change: Change, tested: int) -> bool:
     """Return whether an unchanged time has too few rounds. Equal times prove no more than different ones."""
     if not (change.old and change.old.is_time and change.new and change.new.is_time):
         return False
-    return not can_tell(len(change.old.known), len(change.new.known), max(tested, 1))
+    return not has_enough_rounds(len(change.old.measured_values), len(change.new.measured_values), max(tested, 1))
 
 
-def _other_cause(old: Snapshot, new: Snapshot, key: str, word: str, growth_factor: float) -> str:
+def _cause_outside_platform(old: Snapshot, new: Snapshot, key: str, word: str, growth_factor: float) -> str:
     """Return a cause outside the platform that may have multiplied a time by `growth_factor`; empty without one."""
     promise = key.partition("/")[2]
     if "login" in promise and differences.has_other_logins(old, new):
@@ -289,74 +273,15 @@ def _other_cause(old: Snapshot, new: Snapshot, key: str, word: str, growth_facto
     allows_longer_outage = before.configured_ms and (now.configured_ms or 0) > before.configured_ms
     if word == WORSE and allows_longer_outage:
         return ""  # the platform's own settings are the cause, whatever the machine did
-    if saturated := slowdown.saturation(before, now):
+    if saturated := slowdown.describe_saturation(before, now):
         return saturated
 
     slower = slowdown.machine_slowdown(before, now)
     if slower is None:
         return ""
-    machine_factor = slower**slowdown.QUEUEING
+    machine_factor = slower**slowdown.QUEUEING_EXPONENT
     explains_rise = word == WORSE and machine_factor >= growth_factor
     explains_fall = word == BETTER and machine_factor <= growth_factor
     if explains_rise or explains_fall:
         return f"the machine explains the change: work took {slower:.2f} times as long in the new run"
     return ""
-
-
-def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:
-    """Return the tests and promises that passed before and did not run now, unless their experiment was left out."""
-    ran = new.judged_experiments
-    is_whole = not partial and not _left_out(old, new)
-
-    def should_have_run(figure: Figure) -> bool:
-        is_test = not figure.rounds
-        if is_test:
-            return is_whole or figure.experiment in ran
-        # A promise about time may need a second experiment, such as a crash, which a partial run may lack.
-        return old.has_current_promises and figure.experiment in ran and (is_whole or figure.about_data)
-
-    return {
-        key: Change(key, WORSE, figure, None, "it passed before, and did not run now")
-        for key, figure in old.figures.items()
-        if figure.verdict == PASS and key not in new.figures and should_have_run(figure)
-    }
-
-
-def _lost_rules(old: Snapshot, new: Snapshot) -> Iterator[Change]:
-    """Yield the conformance rules that held before, and no longer do."""
-    if old.rules is None or new.rules is None:
-        return
-    for rule, status in old.rules.items():
-        if status == PASS and new.rules.get(rule) != PASS:
-            now = "fails" if new.rules.get(rule) == FAIL else "was not checked"
-            before = _figure_of_run(f"The rule {rule}")
-            yield Change(f"rule/{rule}", WORSE, before, None, f"it held before, and {now} now")
-
-
-def _collapsed_capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
-    """Yield a change if the capacity has collapsed. A load such as `35%` falls with it, so the times would not rise."""
-    if not old.capacity or not new.capacity or new.capacity > COLLAPSED * old.capacity:
-        return
-    before = _figure_of_run("Requests a second without a fault", old.capacity)
-    now = _figure_of_run("Requests a second without a fault", new.capacity)
-    slower = slowdown.slowdown_of_run(old, new)
-    capacity_on_old_machine = new.capacity * slower
-    if capacity_on_old_machine > COLLAPSED * old.capacity:
-        why = f"it fell, but work took {slower:.2f} times as long in the new run"
-        yield Change("capacity", UNCLEAR, before, now, why)
-    else:
-        yield Change("capacity", WORSE, before, now, "the capacity has collapsed")
-
-
-def _lighter_load(old: Snapshot, new: Snapshot) -> Iterator[Change]:
-    """Yield a clear fall of the load, whether the user, the machine or a slower release has caused it."""
-    old_rate, new_rate = old.offered_rate, new.offered_rate
-    if old_rate and new_rate is not None and new_rate < LIGHTER * old_rate:
-        before, now = (_figure_of_run("Requests a second", rate) for rate in (old_rate, new_rate))
-        why = f"the new run was an easier test, with {new_rate:g} instead of {old_rate:g} requests a second"
-        yield Change(LOAD, UNCLEAR, before, now, why)
-
-
-def _figure_of_run(sentence: str, *values: float) -> Figure:
-    """Return a figure that belongs to the whole run, and to no experiment."""
-    return Figure("", sentence, unit="", bound=None, verdict=PASS, rounds=[*values], sampled=False)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from chaosblink.recording.snapshot import Figure, Snapshot, other_rates, other_versions
+from chaosblink.recording.snapshot import Figure, Snapshot, names_of_changed_rates, servers_with_changed_version
 from chaosblink.system.redaction import equal_but_for_redactions
 
 UNSET = "not set"
@@ -32,11 +32,11 @@ def in_set_up(old: Snapshot, new: Snapshot) -> Iterator[Difference]:
         yield Difference("subject", old.subject or UNSET, new.subject or UNSET)
     if old.commit != new.commit:
         yield Difference("BlinkChaos commit", old.commit, new.commit)
-    for name in other_versions(old.versions, new.versions):
+    for name in servers_with_changed_version(old.versions, new.versions):
         yield Difference(f"version of {name}", old.versions.get(name, UNSET), new.versions.get(name, UNSET))
     if has_other_logins(old, new):
         yield Difference("logins through", old.logins_through, new.logins_through)
-    for name in other_rates(old.load, new.load):
+    for name in names_of_changed_rates(old.load, new.load):
         yield Difference(f"rate: {name}", old.load[name], new.load[name])
     # A run reads only the settings of the servers that its faults hit, so a missing one is no difference.
     in_both = old.live_settings.keys() & new.live_settings.keys()
@@ -62,7 +62,7 @@ def in_bound(key: str, old: Figure, new: Figure) -> Difference:
 
 def in_rates(old: Snapshot, new: Snapshot) -> str:
     """Say how the clients' load differed; empty if it did not."""
-    if not (names := other_rates(old.load, new.load)):
+    if not (names := names_of_changed_rates(old.load, new.load)):
         return ""
     first = names[0]
     return f"the runs had different rates ({first}: {old.load[first]}, now {new.load[first]})"

@@ -4,7 +4,7 @@ A gate compares each run with its baseline, the last run that passed, and must n
 regression. It also compares it with its first run, because many small rises add up to a drift.
 
 A `Snapshot` holds a run's figures. A `Figure` is one measurement in each round (repetition) of an experiment; lower is
-better. A verdict in NO_FIGURE means that it could not be measured. These rules read no file.
+better. A verdict in VERDICTS_WITHOUT_FIGURE means that it could not be measured. These rules read no file.
 """
 
 from __future__ import annotations
@@ -14,16 +14,19 @@ from dataclasses import replace
 from statistics import median
 
 from chaosblink.recording.snapshot import Snapshot
-from chaosblink.signoff.comparison import NO_FIGURE, TOO_FEW, UNCLEAR, WORSE, Change, Comparison, compare
+from chaosblink.signoff.comparison import Comparison, compare
+from chaosblink.signoff.figure_change import NOT_COMPARABLE, TOO_FEW_ROUNDS, VERDICTS_WITHOUT_FIGURE, WORSE, Change
 
-_DRIFT = 0.25
+_MIN_DRIFT_SHARE = 0.25
 """A figure has drifted once it is this share above that of the first baseline."""
 _DRIFT_ALPHA = 0.005
 """The most that the search for a drift adds to the chance of a false alarm."""
 
 
-def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: bool, partial: bool = False) -> Comparison:
-    """Compare two runs, so that every way of missing a regression makes a change `not comparable` (UNCLEAR).
+def compare_strictly(
+    old: Snapshot, new: Snapshot, known: Collection[str], *, timed: bool, partial: bool = False
+) -> Comparison:
+    """Compare two runs, so that every way of missing a regression makes a change `not comparable` (NOT_COMPARABLE).
 
     `known` has the keys of the failures that the user accepts with `--known`. Runs that are not `timed` have too few
     rounds on purpose, and a `partial` one leaves out experiments on purpose.
@@ -31,13 +34,13 @@ def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: boo
     plain = compare(old, new, partial)
     changes = []
     if timed and plain.other_rates:
-        changes.append(Change("rates", UNCLEAR, old=None, new=None, why=plain.other_rates))
+        changes.append(Change("rates", NOT_COMPARABLE, old=None, new=None, why=plain.other_rates))
     missing_experiments = [] if partial else plain.left_out
     for change in plain.changes:
         if change.old and change.old.experiment in missing_experiments:
-            changes.append(replace(change, word=UNCLEAR, why="the new run lacks its experiment"))
-        elif change.word == TOO_FEW and timed:
-            changes.append(replace(change, word=UNCLEAR, why=f"it takes {plain.needed} rounds in each run"))
+            changes.append(replace(change, word=NOT_COMPARABLE, why="the new run lacks its experiment"))
+        elif change.word == TOO_FEW_ROUNDS and timed:
+            changes.append(replace(change, word=NOT_COMPARABLE, why=f"it takes {plain.needed} rounds in each run"))
         elif not _is_accepted_gap(change, known, timed):
             changes.append(change)
     return replace(plain, changes=changes)
@@ -45,18 +48,18 @@ def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: boo
 
 def _is_accepted_gap(change: Change, known: Collection[str], timed: bool) -> bool:
     """Return whether a figure cannot be compared, for a reason that must not stop the gate."""
-    if change.word != UNCLEAR:
+    if change.word != NOT_COMPARABLE:
         return False
     # If a figure that the baseline lacks stopped the gate, no run could ever pass and replace that baseline.
-    if change.old and change.old.verdict in NO_FIGURE:
+    if change.old and change.old.verdict in VERDICTS_WITHOUT_FIGURE:
         return True
-    if change.new and change.new.verdict in NO_FIGURE and change.key in known:
+    if change.new and change.new.verdict in VERDICTS_WITHOUT_FIGURE and change.key in known:
         return True
     had_rank_test = change.ranked is not None
     return had_rank_test and not timed
 
 
-def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
+def find_drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
     """Return the figures that have grown clearly worse since the `first` baseline, in steps too small to notice.
 
     The rounds of the `last` baseline count as new ones too: the six rounds of one run cannot reach _DRIFT_ALPHA.
@@ -74,7 +77,7 @@ def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
 def _has_drifted(change: Change) -> bool:
     if not (change.old and change.ranked and change.p is not None):
         return False
-    return change.p <= _DRIFT_ALPHA and change.ranked.shift >= _DRIFT * median(change.old.known)
+    return change.p <= _DRIFT_ALPHA and change.ranked.shift >= _MIN_DRIFT_SHARE * median(change.old.measured_values)
 
 
 def with_new_figures(first: Snapshot, new: Snapshot) -> Snapshot:
@@ -85,6 +88,6 @@ def with_new_figures(first: Snapshot, new: Snapshot) -> Snapshot:
     kept = {}
     for key, figure in first.figures.items():
         is_measured_alike = key not in new.figures or new.figures[key].counts_held == figure.counts_held
-        if figure.known and is_measured_alike:
+        if figure.measured_values and is_measured_alike:
             kept[key] = figure
     return replace(first, figures=new.figures | kept, experiments=new.experiments | first.experiments)

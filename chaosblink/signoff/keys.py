@@ -16,7 +16,7 @@ NAMESPACE = "chaosblink"
 """Keeps a signature that was made for another purpose, such as a commit, from counting here."""
 USUAL_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa", "id_ed25519_sk", "id_ecdsa_sk")
 """The files in ~/.ssh that are tried without `--key`, in this order."""
-MOST_BYTES = 65536
+MAX_KEY_BYTES = 65536
 """The most bytes that are read to tell what kind of file a key is."""
 OTHER_FORMATS = {
     rb"PuTTY-User-Key-File": "it is in PuTTY's format: convert it with `puttygen KEY.ppk -O private-openssh -o KEY`",
@@ -46,7 +46,7 @@ def describe(key: Path) -> tuple[str, str]:
     """Return a key's fingerprint and its comment, which is usually its owner's address."""
     done = ssh_keygen("-l", "-f", str(key.absolute()))
     if done.returncode:
-        raise PlatformError(f"{key} is not a usable SSH key: {_defect(key) or 'name another with --key'}")
+        raise PlatformError(f"{key} is not a usable SSH key: {_describe_defect(key) or 'name another with --key'}")
     # Its first line looks like `256 SHA256:... ann@example.org (ED25519)`.
     _bits, fingerprint, *words, _kind = done.stdout.decode(errors="replace").split("\n")[0].split()
     comment = " ".join(words)
@@ -61,7 +61,7 @@ def sign(file: Path, key: Path) -> None:
         usable = _with_public_file(key.absolute(), Path(scratch))
         done = ssh_keygen("-Y", "sign", "-n", NAMESPACE, "-f", str(usable), str(file.absolute()))
     if done.returncode:
-        raise PlatformError(f"ssh-keygen cannot sign with {key}: {_failure(key, done)}")
+        raise PlatformError(f"ssh-keygen cannot sign with {key}: {_explain_failure(key, done)}")
 
 
 def ssh_keygen(*arguments: str, stdin: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
@@ -83,7 +83,7 @@ def _with_public_file(key: Path, scratch: Path) -> Path:
     return scratch / "key"
 
 
-def _failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
+def _explain_failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the cause of a failed signature, and the next step."""
     last_line = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
     complaint = last_line.rstrip(".")
@@ -95,14 +95,14 @@ def _failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
         return f"{private}.pub belongs to another key: write it again with `ssh-keygen -y -f {private}`"
     if "agent refused" in complaint:
         return "ssh-agent refused: unlock it, or confirm the use of the key"
-    if defect := _defect(private):
+    if defect := _describe_defect(private):
         return defect
     if b"PRIVATE KEY" not in _first_bytes(private):
         return "it is a public key, and no ssh-agent holds its private key: run `ssh-add`, or name the private key"
     return f"{complaint}; check the key, or name another"
 
 
-def _defect(key: Path) -> str:
+def _describe_defect(key: Path) -> str:
     """Return what is wrong with a key's file, and the next step; empty if nothing can be seen."""
     content = _first_bytes(key)
     if other := [why for pattern, why in OTHER_FORMATS.items() if re.search(pattern, content)]:
@@ -129,6 +129,6 @@ def _first_bytes(key: Path) -> bytes:
         if not key.is_file():
             return b""
         with key.open("rb") as file:
-            return file.read(MOST_BYTES)
+            return file.read(MAX_KEY_BYTES)
     except OSError:
         return b""

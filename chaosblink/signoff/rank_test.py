@@ -22,7 +22,7 @@ EXACT_PAIRS = 900
 
 
 @dataclass(frozen=True, slots=True)
-class Ranked:
+class RankTestResult:
     """New rounds against old ones; each p is one-sided."""
 
     p_greater: float
@@ -33,12 +33,12 @@ class Ranked:
     """Hodges-Lehmann estimate: the median difference between a new and an old round."""
 
 
-def rank_test(old: Sequence[float], new: Sequence[float]) -> Ranked:
+def rank_test(old: Sequence[float], new: Sequence[float]) -> RankTestResult:
     """Test whether the new values tend to be greater or less than the old ones; neither may be empty."""
     if len(new) > len(old):  # counting is quicker for the smaller group
         swapped = rank_test(new, old)
         # `0 - x` keeps a zero positive, whereas `-x` would be printed as -0.
-        return Ranked(
+        return RankTestResult(
             p_greater=swapped.p_less, p_less=swapped.p_greater, delta=0 - swapped.delta, shift=0 - swapped.shift
         )
     pooled = sorted([*old, *new])
@@ -60,7 +60,7 @@ def rank_test(old: Sequence[float], new: Sequence[float]) -> Ranked:
         p_greater = 1 - normal.cdf(new_rank_sum - 1)
         p_less = normal.cdf(new_rank_sum + 1)
     signs = [(difference > 0) - (difference < 0) for difference in differences]
-    return Ranked(p_greater, p_less, delta=mean(signs), shift=median(differences))
+    return RankTestResult(p_greater, p_less, delta=mean(signs), shift=median(differences))
 
 
 @lru_cache(maxsize=16)
@@ -74,7 +74,7 @@ def _count_rank_sums(ranks: tuple[int, ...], drawn: int) -> Counter[int]:
     return ways[drawn]
 
 
-def holm(p_values: Mapping[str, float]) -> dict[str, float]:
+def holm_correction(p_values: Mapping[str, float]) -> dict[str, float]:
     """Return the p-values corrected for their number; this is valid however the figures depend on each other."""
     corrected = {}
     highest = 0.0  # no corrected value may be below that of a smaller p
@@ -85,7 +85,7 @@ def holm(p_values: Mapping[str, float]) -> dict[str, float]:
     return corrected
 
 
-def can_tell(old_rounds: int, new_rounds: int, figures: int) -> bool:
+def has_enough_rounds(old_rounds: int, new_rounds: int, figures: int) -> bool:
     """Return whether one of so many figures would be found worse if all its new rounds were above all old ones."""
     orderings = comb(old_rounds + new_rounds, new_rounds)
     smallest_corrected_p = figures / orderings
@@ -94,4 +94,4 @@ def can_tell(old_rounds: int, new_rounds: int, figures: int) -> bool:
 
 def rounds_needed(figures: int) -> int:
     """Return the fewest rounds in each of two runs that can show a change in one of so many figures."""
-    return next(rounds for rounds in count(1) if can_tell(rounds, rounds, max(figures, 1)))
+    return next(rounds for rounds in count(1) if has_enough_rounds(rounds, rounds, max(figures, 1)))

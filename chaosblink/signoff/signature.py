@@ -17,11 +17,11 @@ from pathlib import Path
 from chaosblink.instances import PlatformError
 from chaosblink.recording import snapshot
 from chaosblink.recording.files import FIGURES, NIGHT, SIGNATURE, STATEMENT
-from chaosblink.recording.snapshot import Snapshot, rate_in, started
+from chaosblink.recording.snapshot import Snapshot, epoch_seconds, lowest_rate_in_words
 from chaosblink.recording.waivers import Waiver
 from chaosblink.signoff import files, keys
 from chaosblink.signoff.files import FOLDER, FileChange, digest
-from chaosblink.signoff.signers import GIT_SETTING, Signed, Signers
+from chaosblink.signoff.signers import GIT_SETTING, AllowedSigners, ValidSignature
 
 
 class NotVerified(PlatformError):
@@ -109,7 +109,7 @@ def is_night(folder: Path) -> bool:
     return os.path.lexists(folder / NIGHT)
 
 
-def sealed(run: Path) -> Path | None:
+def covering_signed_folder(run: Path) -> Path | None:
     """Return the folder whose signature covers this one: itself, or a night around it."""
     nights = [parent for parent in run.resolve().parents if is_night(parent)]
     return next((folder for folder in (run, *nights) if is_signed(folder)), None)
@@ -117,7 +117,7 @@ def sealed(run: Path) -> Path | None:
 
 def check_unsigned(run: Path) -> None:
     """Raise PlatformError if writing into the folder would break a signature."""
-    if signed := sealed(run):
+    if signed := covering_signed_folder(run):
         raise PlatformError(f"{signed} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
 
 
@@ -126,7 +126,7 @@ def differences(run: Path, statement: Statement) -> list[FileChange]:
     return files.differences(run, statement.files, statement.files_with_lf)
 
 
-def beyond_baseline(statement: Statement, changes: list[FileChange]) -> set[FileChange]:
+def removals_for_baseline(statement: Statement, changes: list[FileChange]) -> set[FileChange]:
     """Return the removed files if the user has kept only the figures and the signature, to serve as a baseline.
 
     If any other signed file is left, the run is damaged and not reduced on purpose, so the result is empty.
@@ -153,34 +153,34 @@ def sign(folder: Path, statement: Statement, key: Path) -> None:
     """Write the statement and its signature into a folder; ssh-keygen itself asks for a passphrase."""
     snapshot.write(folder / STATEMENT, statement)
     keys.sign(folder / STATEMENT, key)
-    verified(folder)
+    verified_statement(folder)
 
 
-def verified(run: Path, signers: Path | None = None) -> Statement:
+def verified_statement(run: Path, signers: Path | None = None) -> Statement:
     """Return the statement if its signature is valid, else raise NotVerified; `differences` checks the files.
 
     Only `signers`, a file of allowed signers, ties the key to the name. Without it, any key is accepted.
     """
-    return checked(run, Signers.read(signers) if signers else None).statement
+    return verify_signature(run, AllowedSigners.read(signers) if signers else None).statement
 
 
 def why_untrusted(run: Path) -> str:
     """Return why a run's signature counts for no later run; empty if git's allowed signers have its key."""
     try:
-        if not (signers := Signers.of_git()):
+        if not (signers := AllowedSigners.of_git()):
             return f"there is no list of allowed signers; name one with `git config {GIT_SETTING} FILE`"
-        checked(run, signers)
+        verify_signature(run, signers)
     except PlatformError as error:
         return str(error)
     return ""
 
 
-def checked(run: Path, signers: Signers | None) -> Verified:
+def verify_signature(run: Path, signers: AllowedSigners | None) -> Verified:
     """Check a signature and, with `signers`, that they allow its key; NotVerified if either fails."""
     if signers and signers.path.resolve().is_relative_to(run.resolve()):
         raise PlatformError(f"{signers.path} is part of the run, so it proves nothing: use your own list of signers")
     signed = _check_signature(run)
-    statement = _upgraded(snapshot.read(run / STATEMENT, Statement))
+    statement = _upgrade_statement(snapshot.read(run / STATEMENT, Statement))
     if signed.key != statement.decision.key:
         raise NotVerified(f"{run / STATEMENT} was not signed with the key that it names")
     if not signers:
@@ -191,25 +191,25 @@ def checked(run: Path, signers: Signers | None) -> Verified:
     return Verified(statement, key_has_expired=bool(signers.refusal(signed, by, time.time())))
 
 
-def _upgraded(statement: Statement) -> Statement:
+def _upgrade_statement(statement: Statement) -> Statement:
     """Return a stored statement in today's shape. Early releases signed each experiment's load only in words."""
     scope = statement.decision.scope
     if not scope:
         return statement
-    parsed_rates = {name: rate_in(words) for name, words in scope.loads.items() if name not in scope.rates}
+    parsed_rates = {name: lowest_rate_in_words(words) for name, words in scope.loads.items() if name not in scope.rates}
     scope = replace(scope, rates=scope.rates | parsed_rates)
     return replace(statement, decision=replace(statement.decision, scope=scope))
 
 
 def _signing_time(run: Path, statement: Statement) -> float:
     """Return the time that the signer claims, but none before the run began or after the present."""
-    claimed = started(statement.decision.wall) or time.time()
+    claimed = epoch_seconds(statement.decision.wall) or time.time()
     has_figures = _is_as_signed(run, statement, FIGURES)
-    began = started(snapshot.read(run / FIGURES, Snapshot).wall) if has_figures else 0
+    began = epoch_seconds(snapshot.read(run / FIGURES, Snapshot).wall) if has_figures else 0
     return min(max(claimed, began), time.time())
 
 
-def _check_signature(run: Path) -> Signed:
+def _check_signature(run: Path) -> ValidSignature:
     """Check that the signature fits the statement, whoever made it; NotVerified with the likely cause if not."""
     # Git on Windows may have changed the line ends of both files since they were signed.
     content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
@@ -219,7 +219,7 @@ def _check_signature(run: Path) -> Signed:
     if not done.returncode:
         # It prints: Good "chaosblink" signature with ED25519 key SHA256:...
         *_, key_type, _, key = done.stdout.decode().split()
-        return Signed(content, signature, key, certificate=key_type.endswith("-CERT"))
+        return ValidSignature(content, signature, key, certificate=key_type.endswith("-CERT"))
     if b"\n<<<<<<< " in b"\n" + content + b"\n" + signature:
         cause = "git's conflict marks are in one of them; take all files from one side of the merge"
     elif b"namespace" in done.stderr:

@@ -22,9 +22,9 @@ from chaosblink.signoff.keys import NAMESPACE, ssh_keygen
 from chaosblink.system.subject import ask_git
 
 GIT_SETTING = "gpg.ssh.allowedSignersFile"
-KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
+PUBLIC_KEY_PATTERN = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
 """Matches a public key in a line; the group is its Base64."""
-OPTION = r'(?:"[^"]*"|[^\s"])+'
+FIELD_PATTERN = r'(?:"[^"]*"|[^\s"])+'
 """Matches one field before the key. Only quotes let it contain spaces."""
 _STARTS_WITH_OPTION = re.compile(r'[\w,-]+="|(no-[\w-]+|restrict)(,|$)')
 """Matches a field with options of authorized_keys, such as `from="..."`, `no-pty` or `restrict`."""
@@ -38,7 +38,7 @@ REMEDIES = {
 
 
 @dataclass(frozen=True, slots=True)
-class Signed:
+class ValidSignature:
     """A valid signature of `content`, made with the key of this fingerprint or with a certificate for that key."""
 
     content: bytes
@@ -48,7 +48,7 @@ class Signed:
 
 
 @dataclass(frozen=True, slots=True)
-class Signers:
+class AllowedSigners:
     """A file of allowed signers."""
 
     path: Path
@@ -57,14 +57,14 @@ class Signers:
     """A file of keys that may sign nothing, whatever the lines say."""
 
     @classmethod
-    def of_git(cls) -> Signers | None:
+    def of_git(cls) -> AllowedSigners | None:
         """Return the signers that git allows in the current folder; None if it has no list."""
         if not (path := _git_path(GIT_SETTING)):
             return None
         return replace(cls.read(path), revoked=_git_path("gpg.ssh.revocationFile"))
 
     @classmethod
-    def read(cls, path: Path) -> Signers:
+    def read(cls, path: Path) -> AllowedSigners:
         """Read the file once, since it may be a pipe, without the marks and line ends that Windows editors add."""
         try:
             content = path.read_bytes()
@@ -74,7 +74,7 @@ class Signers:
             content = content.decode("utf-16", errors="replace").encode()
         return cls(path, content.replace(codecs.BOM_UTF8, b"").splitlines())
 
-    def refusal(self, signed: Signed, by: str, at: float) -> str:
+    def refusal(self, signed: ValidSignature, by: str, at: float) -> str:
         """Return why the file does not allow a signature in this name at this time; empty if it does."""
         revoked = ("-r", str(self.revoked)) if self.revoked else ()
         with tempfile.TemporaryDirectory(prefix="chaosblink-verify-") as scratch:
@@ -98,7 +98,7 @@ class Signers:
         cause = self._cause(signed, {int(number): complaint for number, complaint in complaints})
         return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
 
-    def _cause(self, signed: Signed, complaints: dict[int, str]) -> str:
+    def _cause(self, signed: ValidSignature, complaints: dict[int, str]) -> str:
         """Return the likeliest cause of a refusal. `complaints` has ssh-keygen's messages by line number."""
         decoded = [line.decode(errors="replace").strip() for line in self.lines]
         lines = {number: line for number, line in enumerate(decoded, 1) if line and not line.startswith("#")}
@@ -107,7 +107,7 @@ class Signers:
         # ssh-keygen complains only about lines with the signer's name. Silence about the key's line means another name.
         if with_key and not complaints.keys() & with_key:
             if not signed.certificate:
-                return f"line {with_key[0]} {_misnamed(lines[with_key[0]])}"
+                return f"line {with_key[0]} {_describe_wrong_name(lines[with_key[0]])}"
             if not authorities:
                 return f"line {with_key[0]} has the plain key, but a certificate signed: list its cert-authority"
         if complaints:
@@ -146,9 +146,9 @@ def _git_path(setting: str) -> Path | None:
     return path
 
 
-def _misnamed(line: str) -> str:
+def _describe_wrong_name(line: str) -> str:
     """Say what a line that has the signer's key has in place of the signer's name."""
-    fields = re.findall(OPTION, KEY.split(line)[0])
+    fields = re.findall(FIELD_PATTERN, PUBLIC_KEY_PATTERN.split(line)[0])
     if not fields or _STARTS_WITH_OPTION.match(fields[0]):
         return "has the key without a name, as authorized_keys does: begin it with the name, followed by the key"
     second_is_no_option = len(fields) > 1 and not re.search(r"=|^cert-authority$", fields[1], re.IGNORECASE)
@@ -159,7 +159,7 @@ def _misnamed(line: str) -> str:
 
 def _fingerprint(line: str) -> str:
     """Return the fingerprint of the key in a line; empty without one."""
-    if not (key := KEY.search(line)):
+    if not (key := PUBLIC_KEY_PATTERN.search(line)):
         return ""
     try:
         digest = hashlib.sha256(base64.b64decode(key[1])).digest()

@@ -11,13 +11,13 @@ from math import comb
 from statistics import median
 
 from chaosblink.recording.snapshot import Experiment, Figure, Snapshot
-from chaosblink.signoff.rank_test import Ranked
+from chaosblink.signoff.rank_test import RankTestResult
 
-LEAST_SHARE, LEAST_MS = 0.1, 250.0
+MIN_SHIFT_SHARE, MIN_SHIFT_MS = 0.1, 250.0
 """A change counts from 10 % of the old median and, for times, from 250 ms, which is how often some clients write."""
 ROUNDS_FOR_DOUBLING = 3
 """With this many rounds in each run, a time that has doubled is worse even without the rank test."""
-QUEUEING = 2
+QUEUEING_EXPONENT = 2
 """Times grow with this power of the machine's slowness: each piece of work takes longer, and waits longer for a CPU."""
 _CLEAR_RISE_MS = 1000.0
 """A doubled time must also be this far above the worst old round, because short times double by chance."""
@@ -27,20 +27,20 @@ _SATURATED = 0.5
 """Times are not compared if other programs used more than this share of the machine in the median round."""
 
 
-def matters(old: Figure, test: Ranked) -> bool:
+def is_large_shift(old: Figure, test: RankTestResult) -> bool:
     """Return whether the rank test's shift, up or down, is large enough to count."""
-    least = max(LEAST_SHARE * median(old.known), LEAST_MS if old.is_in_ms else 0)
+    least = max(MIN_SHIFT_SHARE * median(old.measured_values), MIN_SHIFT_MS if old.is_in_ms else 0)
     return test.shift != 0 and abs(test.shift) >= least
 
 
 def has_doubled(old: Figure, new: Figure) -> bool:
     """Return whether every new round is slower than every old one, and the median has doubled."""
-    if not new.is_time or min(len(old.known), len(new.known)) < ROUNDS_FOR_DOUBLING:
+    if not new.is_time or min(len(old.measured_values), len(new.measured_values)) < ROUNDS_FOR_DOUBLING:
         return False
-    worst_old = max(old.known)
-    all_are_slower = min(new.known) > worst_old
-    clearly_doubled = max(2 * median(old.known), worst_old + _CLEAR_RISE_MS)
-    return all_are_slower and median(new.known) > clearly_doubled
+    worst_old = max(old.measured_values)
+    all_are_slower = min(new.measured_values) > worst_old
+    clearly_doubled = max(2 * median(old.measured_values), worst_old + _CLEAR_RISE_MS)
+    return all_are_slower and median(new.measured_values) > clearly_doubled
 
 
 def slow_tail(old: Figure, new: Figure) -> list[float]:
@@ -48,22 +48,22 @@ def slow_tail(old: Figure, new: Figure) -> list[float]:
 
     The rank test misses them, because it ignores by how much a round is slower.
     """
-    worst_old = max(old.known)
+    worst_old = max(old.measured_values)
     threshold = max(2 * worst_old, worst_old + _CLEAR_RISE_MS)
-    above = [ms for ms in new.known if ms > threshold]
-    rest = [ms for ms in new.known if ms not in above]
+    above = [ms for ms in new.measured_values if ms > threshold]
+    rest = [ms for ms in new.measured_values if ms not in above]
     usual = median(rest) if rest else 0
     # The old run may just have been lucky, so a round must also stand out among the new ones.
     tail = [ms for ms in above if ms > 2 * usual]
 
     # The chance that the slowest rounds of two equal platforms all fall into the new run.
-    all_rounds = len(old.known) + len(new.known)
-    chance = comb(len(new.known), len(tail)) / comb(all_rounds, len(tail))
+    all_rounds = len(old.measured_values) + len(new.measured_values)
+    chance = comb(len(new.measured_values), len(tail)) / comb(all_rounds, len(tail))
     is_significant = len(tail) >= _TAIL_ROUNDS and chance <= _TAIL_CHANCE
     return tail if new.is_in_ms and is_significant else []
 
 
-def saturation(old: Experiment, new: Experiment) -> str:
+def describe_saturation(old: Experiment, new: Experiment) -> str:
     """Say in which run other programs saturated the machine; empty if they did in neither."""
     for which, experiment in (("new", new), ("old", old)):
         if (experiment.others or 0) > _SATURATED:

@@ -18,10 +18,17 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.recording.snapshot import Figure, Snapshot, headline_of, other_rates, other_versions, started
+from chaosblink.recording.snapshot import (
+    Figure,
+    Snapshot,
+    epoch_seconds,
+    headline_of,
+    names_of_changed_rates,
+    servers_with_changed_version,
+)
 from chaosblink.system import text_files
 
-SHOWN = 30
+MAX_RUNS = 30
 """The most runs in a trend."""
 CONFLICT_MARK = re.compile(rb"(<{7}|\|{7}|={7}|>{7})(\s|$)")
 """Git leaves these lines when two machines appended to one file; the runs on both sides count."""
@@ -30,7 +37,7 @@ HARDWARE = ("cores", "memory_gib")
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class TrendEntry:
     """One run, as one line: a shortened copy of its `Snapshot`, which is the run's figures and conditions."""
 
     name: str
@@ -61,11 +68,11 @@ class Entry:
     @property
     def identity(self) -> tuple[float, str, str]:
         """What identifies a run even if its folder is renamed; sorts by time."""
-        return started(self.wall), self.seed, self.target
+        return epoch_seconds(self.wall), self.seed, self.target
 
-    def changed_since(self, before: Entry) -> list[str]:
+    def changed_since(self, before: TrendEntry) -> list[str]:
         """Name the versions, values, hardware and rates that differ from an earlier run's."""
-        names = other_versions(before.versions, self.versions)
+        names = servers_with_changed_version(before.versions, self.versions)
         changed = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
         values = [
             name for name in sorted(before.values | self.values) if before.values.get(name) != self.values.get(name)
@@ -74,21 +81,21 @@ class Entry:
             changed.append(f"values of {', '.join(values)}")
         if self.machine and before.machine and self.machine != before.machine:
             changed.append(f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})")
-        if other_rates(before.rates, self.rates):
+        if names_of_changed_rates(before.rates, self.rates):
             changed.append("other rates")
         if self.counts_held != before.counts_held:
             changed.append(f"outages {'now' if self.counts_held else 'do not'} include held requests")
         return changed
 
 
-def entry(run: Snapshot) -> Entry:
+def entry_of(run: Snapshot) -> TrendEntry:
     """Reduce a run to its line. The figure is the worst round, since that is what a promise bounds."""
     figures = {
         key: (_worst_round(figure), figure.verdict)
         for key, figure in run.figures.items()
         if figure.experiment in run.experiments  # this leaves out the conformance tests
     }
-    return Entry(
+    return TrendEntry(
         name=run.name,
         wall=run.wall,
         seed=run.seed,
@@ -97,7 +104,7 @@ def entry(run: Snapshot) -> Entry:
         versions=run.versions,
         values=_digests_by_top_level(run.chosen_values),
         figures=figures,
-        machine={name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine},
+        machine={name: _rounded(run.machine[name]) for name in HARDWARE if name in run.machine},
         verdict=run.word,
         rates=run.rates,
         subject=run.subject,
@@ -107,7 +114,7 @@ def entry(run: Snapshot) -> Entry:
 
 def _worst_round(figure: Figure) -> float | None:
     """Return the highest value; None unless every round was measured."""
-    return max(figure.known) if figure.rounds and None not in figure.rounds else None
+    return max(figure.measured_values) if figure.rounds and None not in figure.rounds else None
 
 
 def _digests_by_top_level(values: dict[str, str]) -> dict[str, str]:
@@ -118,26 +125,26 @@ def _digests_by_top_level(values: dict[str, str]) -> dict[str, str]:
     return {name: hashlib.sha256(json.dumps(group).encode()).hexdigest()[:8] for name, group in groups.items()}
 
 
-def _whole(amount: str) -> str:
+def _rounded(amount: str) -> str:
     """Round an amount, because machines of one type report slightly different memory."""
     return f"{float(amount):.0f}" if re.fullmatch(r"\d+\.\d+", amount) else amount
 
 
-def until(last: Entry, entries: Iterable[Entry]) -> list[Entry]:
-    """Return the SHOWN latest runs on the same target, oldest first and ending with `last`.
+def latest_up_to(last: TrendEntry, entries: Iterable[TrendEntry]) -> list[TrendEntry]:
+    """Return the MAX_RUNS latest runs on the same target, oldest first and ending with `last`.
 
     If a run has several entries, its last one counts.
     """
-    latest: dict[tuple[float, str, str], Entry] = {}
+    latest: dict[tuple[float, str, str], TrendEntry] = {}
     for each in entries:
         if each.target == last.target and each.figures and each.identity < last.identity:
             latest[each.identity] = each
-            if len(latest) == SHOWN:  # drop the oldest, to leave room for `last`
+            if len(latest) == MAX_RUNS:  # drop the oldest, to leave room for `last`
                 del latest[min(latest)]
     return [*(latest[identity] for identity in sorted(latest)), last]
 
 
-def read(file: Path) -> Iterator[Entry]:
+def read(file: Path) -> Iterator[TrendEntry]:
     """Yield the runs of a file one at a time, none if it does not exist; FileError names a line that is no run."""
     decoder = msgspec.json.Decoder()
     for number, line in enumerate(_lines(file), 1):
@@ -146,7 +153,7 @@ def read(file: Path) -> Iterator[Entry]:
         try:  # concatenated files may lack a last newline, or each begin with a byte order mark
             for content in decoder.decode_lines(line.replace(codecs.BOM_UTF8, b"")):
                 text_files.check_format(content, file)
-                yield msgspec.convert(content, Entry)
+                yield msgspec.convert(content, TrendEntry)
         except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
             utf_16 = line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
             step = "save the file as UTF-8" if utf_16 else "remove the line, or name another file"
@@ -169,19 +176,19 @@ def check(file: Path) -> None:
         pass
 
 
-def write(file: Path, entries: Iterable[Entry]) -> None:
+def write(file: Path, entries: Iterable[TrendEntry]) -> None:
     """Replace a file with these runs."""
     text_files.write_text(file, "".join(map(_line, entries)))
 
 
-def append(file: Path, run: Entry) -> None:
+def append(file: Path, run: TrendEntry) -> None:
     """Add a run unless the file has it; a single write, so that several runs can share the file."""
-    latest_runs = deque(read(file), maxlen=SHOWN)
+    latest_runs = deque(read(file), maxlen=MAX_RUNS)
     if run not in latest_runs:
         lacks_line_end = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
             lines.write((b"\n" if lacks_line_end else b"") + _line(run).encode())
 
 
-def _line(run: Entry) -> str:
+def _line(run: TrendEntry) -> str:
     return json.dumps(asdict(run), separators=(",", ":")) + "\n"

@@ -13,8 +13,8 @@ import click
 
 from chaosblink.cli.options import one_line_errors
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import promises
-from chaosblink.judgement.verdicts import judge_experiment
+from chaosblink.judgement import run_promises
+from chaosblink.judgement.experiment_verdicts import judge_experiment
 from chaosblink.recording.files import RUN
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.run_facts import SHARDS
@@ -44,7 +44,7 @@ def statement(alarms: int, rounds: int) -> str:
 
 def judged_rounds(run: Run) -> Iterator[tuple[Path, list[Verdict]]]:
     """Judge each planned round alone, together with its repeats, by the promises of its run."""
-    known = promises.of_run(run.folder)
+    known = run_promises.promises_in_force(run.folder)
     for experiment in run.experiments:
         for planned in (each for each in experiment.rounds if each.repeats is None):
             repeats = [each for each in experiment.rounds if each.repeats == planned.number]

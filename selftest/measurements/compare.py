@@ -16,8 +16,8 @@ import msgspec
 from chaosblink.cli.options import one_line_errors
 from chaosblink.history import LOCUST_PATH
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.observer.machine import cpu_seconds_since_boot
 from chaosblink.recording.files import HIGHEST_LOAD
@@ -70,7 +70,9 @@ def _lag(rounds: Sequence[Round]) -> str:
     lags = []
     for one in rounds:
         writers = [one.clients[f"postgresql/{kind}"] for kind in ("persistent", "fresh")]
-        logins, writes = ([outage_of(each, one.hit_at) for each in some] for some in (one.users_of(LOGIN), writers))
+        logins, writes = (
+            [outage_of(each, one.fault_at) for each in some] for some in (one.clients_for(LOGIN_PATH), writers)
+        )
         if not all(each.ended for each in (*logins, *writes)):
             return f"no recovery in round {one.number}"
         logins_ms, writes_ms = (max(each.ms for each in some) for some in (logins, writes))

@@ -17,7 +17,7 @@ import click
 
 from chaosblink.history import read_requests
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.files import ARRIVALS, LOAD
+from chaosblink.recording.files import ARRIVALS, LOCUST_REQUESTS
 
 
 def multiply(file: Path, times: int) -> int:
@@ -35,7 +35,9 @@ def judged(run: Path, times: int) -> str:
     """Judge a copy of the run with this many times its load, write its report, and return what that took."""
     with tempfile.TemporaryDirectory() as folder:
         copy = shutil.copytree(run, Path(folder, "run"), ignore=shutil.ignore_patterns("signoff.json*"))
-        requests, _ = (sum(multiply(one, times) for one in copy.glob(f"*/round-*/{name}")) for name in (LOAD, ARRIVALS))
+        requests, _ = (
+            sum(multiply(one, times) for one in copy.glob(f"*/round-*/{name}")) for name in (LOCUST_REQUESTS, ARRIVALS)
+        )
         began = time.process_time()
         publish(copy)
         seconds, mib = time.process_time() - began, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024

@@ -14,11 +14,11 @@ import click
 
 from chaosblink.cli.options import one_line_errors_for
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import kinds
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import downtimes
-from chaosblink.judgement.impact.fault import data_of
-from chaosblink.judgement.impact.service import logins_of
+from chaosblink.judgement import experiment_selection
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.impact.downtime import downtimes_worst_first
+from chaosblink.judgement.impact.logins import login_impact
+from chaosblink.judgement.impact.stored_data import data_impact
 from chaosblink.judgement.verdicts import by_experiment, judge, read_verdicts
 from chaosblink.recording.files import PLAN, VERDICTS
 from chaosblink.recording.recorded_run import Run, check_folder, is_strict, read_run
@@ -87,7 +87,7 @@ def tagged(tag: str) -> set[str]:
     """Return the names of the shipped experiments with a tag."""
     return {
         file.stem
-        for file in kinds.files_in(EXPERIMENTS_FOLDER).values()
+        for file in experiment_selection.experiment_files(EXPERIMENTS_FOLDER).values()
         if tag in yaml_files.read_yaml(file).get("tags", ())
     }
 
@@ -162,28 +162,28 @@ def _rounds(results: Results) -> str:
 
 def _without_writes(results: Results) -> str:
     """Return the median and the worst round, those that did not count included, and the bound."""
-    found = [downtimes(each.judged, each.figures.rounds)[0] for each in results]
+    found = [downtimes_worst_first(each.judged, each.figures.rounds)[0] for each in results]
     rounds = [away for each in found for away in (*each.rounds, *each.not_counted)]
     if not rounds:
         return NOT_MEASURED
-    bounds = (seconds(each.bound) + AFTER.get(each.checker, "") for each in found if each.bound)
+    bounds = (format_duration(each.bound) + AFTER.get(each.checker, "") for each in found if each.bound)
     limit = ", ".join(dict.fromkeys(bounds))
     said = _median_and_worst([away.ms for away in rounds], all(away.complete for away in rounds))
     return f"{said} ({limit})" if limit else said
 
 
 def _without_logins(results: Results) -> str:
-    every = [logins_cell(logins_of(each.judged, [one])).figures for each in results for one in each.figures.rounds]
+    every = [logins_cell(login_impact(each.judged, [one])).figures for each in results for one in each.figures.rounds]
     times = [ms for figures in every if (ms := figures.get("down")) is not None]
     if not times:
         return NOT_MEASURED
     said = _median_and_worst(times, not any(figures.get("never_back") for figures in every))
-    limit = ", ".join(dict.fromkeys(seconds(bound) for figures in every if (bound := figures.get("promised"))))
+    limit = ", ".join(dict.fromkeys(format_duration(bound) for figures in every if (bound := figures.get("promised"))))
     return f"{said} ({limit})" if limit else said
 
 
 def _median_and_worst(times: Sequence[float], all_ended: bool) -> str:
-    middle, worst = seconds(median(times)), seconds(max(times))
+    middle, worst = format_duration(median(times)), format_duration(max(times))
     said = worst if all_ended else f"over {worst}"
     return said if middle == worst else f"{middle.removesuffix(' s')} / {said}"
 
@@ -195,12 +195,12 @@ def _pooled(results: Results) -> tuple[list[Verdict], list[RoundFigures]]:
 
 
 def _logins(results: Results) -> str:
-    found = logins_cell(logins_of(*_pooled(results)))
+    found = logins_cell(login_impact(*_pooled(results)))
     return "; ".join([*(found.remarks or [found.measured]), *found.details])
 
 
 def _lost(results: Results) -> str:
-    found = data_cell(data_of(*_pooled(results)))
+    found = data_cell(data_impact(*_pooled(results)))
     kinds = [line for line in found.details if not line.endswith("not tested")]
     if kinds and not (found.figures.get("phantom") or found.figures.get("duplicate")) and _only_redis(results):
         return "; ".join(kinds)

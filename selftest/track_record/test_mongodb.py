@@ -19,7 +19,7 @@ import pytest
 
 from chaosblink.history import read_operations
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.recording.files import HISTORY, PATIENT
+from chaosblink.recording.files import HISTORY, PATIENT_WRITES
 from chaosblink.waiting import until
 from selftest.track_record.trial import WITHIN_S
 
@@ -87,7 +87,7 @@ def test_rolled_back_writes(entry: dict[str, Any], concern: str, tmp_path: Path,
     lost = {identity for ids in by_server.values() for identity in ids}
     files = tmp_path.glob("*/rollback/*/*.bson")
     rolled_back = {document.get("id") for each in files for document in bson.decode_all(each.read_bytes())}
-    written = read_operations(recorded / HISTORY) + read_operations(recorded / PATIENT)
+    written = read_operations(recorded / HISTORY) + read_operations(recorded / PATIENT_WRITES)
     acknowledged = {op.id for op in written if op.outcome == "ok"}
     told.append(f"{len(lost)} of {len(acknowledged)} acknowledged writes lost; {len(rolled_back)} in rollback files")
     assert verdicts["nothing-acknowledged-is-lost"].verdict == ("fail" if concern == "1" else "pass"), done.stdout

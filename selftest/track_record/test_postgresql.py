@@ -14,9 +14,9 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.workload import LAST_ANSWER_WITHIN_MS
 from chaosblink.history import PATIENT_DIRECT, STAGE_PROMOTING, Operation, Outcome, append_records, read_events
 from chaosblink.instances import Instance, server_name_at
-from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.facts import What
-from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers.finding import ns_to_ms
+from chaosblink.judgement.checkers.server_copies import claims_leadership
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import writer as postgresql
 from chaosblink.recording.files import HISTORY, TIMELINE
@@ -66,7 +66,7 @@ def test_two_promotions(trial: Trial) -> None:
 
 def observed_primaries(trial: Trial) -> set[str]:
     """Return the servers that have told the observer that they are primary."""
-    return {event.data["instance"] for event in read_events(trial.folder / TIMELINE) if says_it_leads(event)}
+    return {event.data["instance"] for event in read_events(trial.folder / TIMELINE) if claims_leadership(event)}
 
 
 def test_demoted_primary(trial: Trial) -> None:
@@ -94,7 +94,7 @@ def test_translated_controldata(trial: Trial) -> None:
     def redundant() -> bool:
         found = trial.component("postgresql").redundant()
         trial.event("redundant", component="postgresql", redundant=found.ok, why=found.why)
-        trial.settings["redundant_ms"] = milliseconds(time.monotonic_ns() - t0) if found.ok else None
+        trial.settings["redundant_ms"] = ns_to_ms(time.monotonic_ns() - t0) if found.ok else None
         return bool(found.ok)
 
     with trial.fault("kill", standby) as t0:

@@ -13,8 +13,8 @@ from blinkchamber.components.vault import HOST
 from blinkchamber.local.bring_up import set_up_vault
 from chaosblink.components import https
 from chaosblink.instances import Instance
-from chaosblink.judgement.checkers.finding import Finding, milliseconds
-from chaosblink.judgement.checkers.register import Access, contradiction
+from chaosblink.judgement.checkers.finding import Finding, ns_to_ms
+from chaosblink.judgement.checkers.register import Access, find_contradiction
 from chaosblink.waiting import until
 from selftest.track_record.trial import WITHIN_S, Trial
 
@@ -77,8 +77,8 @@ def test_isolated_leader(trial: Trial) -> None:
         return later if len(later) >= READS else []
 
     judged = until(settled, WITHIN_S, f"{READS} reads succeed", every=0.2)
-    wrong = contradiction([*secret.writes, *judged])
-    stale = [milliseconds(read.start - new.end) for read in secret.reads if read.value == old.value]
+    wrong = find_contradiction([*secret.writes, *judged])
+    stale = [ns_to_ms(read.start - new.end) for read in secret.reads if read.value == old.value]
     why = f"{len(stale)} of {len(secret.reads)} reads were stale, up to {max(stale, default=0):g} ms after the write"
     secret.reads.clear()
     secret.read(leader)

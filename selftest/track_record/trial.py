@@ -19,7 +19,7 @@ from chaosblink.faults.effect import snapshot_victim
 from chaosblink.history import Event, append_records, read_operations
 from chaosblink.instances import Instance
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.products.postgresql.route import PostgresqlRoute
@@ -151,7 +151,7 @@ class Trial:
         (self.folder / "round.json").write_text(json.dumps(self.settings))
         promise = {each.id: each for each in promises.load()}[promise_id]
         paths = {"paths": [*self.settings["paths"]]} if "paths" in promise.arguments else {}
-        return checker(promise.checker)(round_folder.load(self.folder), promise.bound, **promise.arguments | paths)
+        return get_checker(promise.checker)(round_folder.load(self.folder), promise.bound, **promise.arguments | paths)
 
     def refused_with(self, reason: str) -> bool:
         """Return whether a write failed for this reason."""

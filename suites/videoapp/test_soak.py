@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from blinkchamber.conformance.soak_clients import ClientSoakResult
-from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 
 
 @pytest.mark.soak
@@ -17,7 +17,7 @@ class TestSoak:
     def test_what_was_acknowledged_is_there_once_and_unchanged(self, sent: ClientSoakResult) -> None:
         """Every accepted video is stored once and unchanged, despite the kills."""
         assert [read.why for read in sent.reads if not read.complete] == []
-        copies = durability(sent.operations, sent.reads, sent.reads[0].store)
+        copies = compare_with_final_reads(sent.operations, sent.reads, sent.reads[0].store)
         assert copies
         assert all(copy.acknowledged for copy in copies)
         assert [str(copy) for copy in copies if copy.wrong] == []

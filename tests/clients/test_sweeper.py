@@ -21,7 +21,7 @@ from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, connection_parameters
 from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
-from chaosblink.recording.files import PATIENT
+from chaosblink.recording.files import PATIENT_WRITES
 from chaosblink.waiting import until
 from tests.support.clients.no_standby import no_standby
 from tests.support.clients.writers import WITHIN, succeed, writers
@@ -90,7 +90,7 @@ def test_abandoned_commits_are_cancelled_but_patient_and_foreign_ones_are_not(sp
             clients.stop()
             until(lambda: not sessions(administrator), WITHIN, "no session is left")
             assert not theirs.done()
-    late = [op for op in read_operations(Path(spec.folder, PATIENT)) if op.end - op.start > 3e9]
+    late = [op for op in read_operations(Path(spec.folder, PATIENT_WRITES)) if op.end - op.start > 3e9]
     assert [op.outcome for op in late[:3]] == ["ok"] * 3
     assert Path(spec.folder, "log").read_text() == ""
 

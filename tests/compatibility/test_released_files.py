@@ -11,7 +11,7 @@ from chaosblink.injection import journal
 from chaosblink.recording import snapshot
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.round_rules import RoundRules
-from chaosblink.recording.traits import traits_of
+from chaosblink.recording.traits import traits_in_event
 from chaosblink.signoff import signature, trend
 from tests.support.recordings.stored_values import dropped
 
@@ -28,7 +28,7 @@ def test_a_run_of_the_first_format_opens_whole(earlier_run):
         held = {"history": recorded.operations, "timeline": recorded.events, "final_reads": recorded.final_reads}
         for name, records in held.items():
             assert len(records) == (recorded.folder / f"{name}.jsonl").read_text().count("\n")
-        assert traits_of(recorded.faults("bitten")[0]).sudden
+        assert traits_in_event(recorded.fault_events("bitten")[0]).sudden
 
 
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")
@@ -36,7 +36,9 @@ def test_a_signature_verifies_and_opens_whole(released):
     baseline, signers = released / "baseline", released / "allowed_signers"
     done = CliRunner().invoke(main, ["verify", str(baseline), "--baseline-only", "--signers", str(signers)])
     assert done.exit_code == 0, done.output
-    assert not dropped(json.loads((baseline / "signoff.json").read_text()), signature.verified(baseline, signers))
+    assert not dropped(
+        json.loads((baseline / "signoff.json").read_text()), signature.verified_statement(baseline, signers)
+    )
 
 
 def test_the_figures_of_a_baseline_open_whole(released):

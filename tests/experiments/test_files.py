@@ -16,7 +16,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import Needs
-from chaosblink.judgement import kinds, promises
+from chaosblink.judgement import experiment_selection, promises
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
@@ -139,7 +139,7 @@ def test_a_name_has_the_same_method_with_a_platform_file() -> None:
     assert len(both) > 35
     for one in both:
         assert str(one.content["method"]).replace("@${set}", "") == str(described[one.name].content["method"])
-    labels = kinds.labels_in(EXPERIMENTS_FOLDER)
+    labels = experiment_selection.labels_in(EXPERIMENTS_FOLDER)
     assert all(labels[name].method == each.method for name, each in described.items() if name in labels)
 
 

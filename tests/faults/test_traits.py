@@ -9,42 +9,46 @@ from chaosblink import faults
 from chaosblink.faults.kill import Kill
 from chaosblink.history import Event
 from chaosblink.recording import traits
-from chaosblink.recording.traits import traits_of
+from chaosblink.recording.traits import traits_in_event
 from chaosblink.system import plugins
 
 
 def bitten(**data):
-    [event] = traits.filled_in([Event(1, "fault", {"event": "bitten", **data})])
+    [event] = traits.add_missing_traits([Event(1, "fault", {"event": "bitten", **data})])
     return event
 
 
 @pytest.mark.parametrize("name", faults.names())
 def test_a_round_of_an_earlier_release_gets_the_same_traits_from_the_name(name):
-    assert traits_of(bitten(fault=name, **traits.for_timeline(name))) == traits_of(bitten(fault=name))
+    assert traits_in_event(bitten(fault=name, **traits.timeline_data(name))) == traits_in_event(bitten(fault=name))
 
 
 def test_recorded_traits_count_although_the_fault_is_not_installed():
-    assert traits_of(bitten(fault="unplug", traits={"sudden": True, "of_a_later_release": 1})).sudden
-    assert not traits_of(bitten(fault="soft-kill", traits={})).sudden
+    assert traits_in_event(bitten(fault="unplug", traits={"sudden": True, "of_a_later_release": 1})).sudden
+    assert not traits_in_event(bitten(fault="soft-kill", traits={})).sudden
 
 
 @pytest.mark.parametrize("stored", [{}, {"traits": "sudden"}, {"traits": {"sudden": 3}}])
 def test_the_name_decides_without_readable_traits(stored):
-    assert traits_of(bitten(fault="rack-kill", **stored)).sudden
-    assert not traits_of(bitten(fault="unplug", **stored)).sudden
+    assert traits_in_event(bitten(fault="rack-kill", **stored)).sudden
+    assert not traits_in_event(bitten(fault="unplug", **stored)).sudden
 
 
 def test_a_subclass_does_not_inherit_the_consent_to_its_base(monkeypatch):
-    assert traits.of("kill").basic
+    assert traits.of_fault("kill").basic
     monkeypatch.setattr(plugins, "load", lambda *_: type("Wipe", (Kill,), {}))
-    assert not traits.of("kill").basic
+    assert not traits.of_fault("kill").basic
 
 
 def test_agents_and_rights_cover_the_released_faults():
     further = {"delay": "delay", "power-off": "power-off", "switchover": "hand-over"}
     usual = {"full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk"}
-    assert set(traits.of_agents()) == usual | set(further)
-    assert traits.rights() == further | {"drain": "drain", "pod-delete": "pod-delete", "rolling-restart": "pod-delete"}
+    assert set(traits.faults_injected_by_agents()) == usual | set(further)
+    assert traits.required_rights() == further | {
+        "drain": "drain",
+        "pod-delete": "pod-delete",
+        "rolling-restart": "pod-delete",
+    }
 
 
 def test_no_module_lists_faults_by_name():

@@ -7,10 +7,10 @@ import pytest
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, Arrival
 from chaosblink.judgement import attempts
-from chaosblink.judgement.checkers.sent_load import shortfall
+from chaosblink.judgement.checkers.sent_load import describe_load_shortfall
+from chaosblink.judgement.experiment_verdicts import judge_experiment, judge_rounds
 from chaosblink.judgement.impact import measured
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.verdicts import check_rounds, judge_experiment
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.round_rules import RoundRules
 from chaosblink.report import stated_load
@@ -44,14 +44,14 @@ def test_an_outage_may_hold_back_requests_but_people_must_keep_arriving(ok, took
     recorded = loaded()
     recorded.load[600:] = [each | {"ok": ok, "end": each["start"] + took} for each in recorded.load[600::10]]
     recorded.arrivals[60:] = [replace(each, outcome=people) for each in recorded.arrivals[60:]]
-    assert (shortfall(recorded) == "") == counts
+    assert (describe_load_shortfall(recorded) == "") == counts
 
 
 def test_a_round_with_too_little_load_is_repeated_and_its_failures_still_count(tmp_path):
     rounds = [loaded(5), loaded(number=2, repeats=1)]
     for tries, due in (1, [1]), (2, []):
-        checked = check_rounds(Run(tmp_path), RunExperiment("made-up", rounds[:tries]), [LOGINS])
-        assert list(attempts.due(checked, strict=True)) == due
+        checked = judge_rounds(Run(tmp_path), RunExperiment("made-up", rounds[:tries]), [LOGINS])
+        assert list(attempts.rounds_to_repeat(checked, strict=True)) == due
     assert judged(rounds, LOGINS, COUNTS) == ["pass", "pass"]
     rounds[0] = loaded(5)
     rounds[0].load[200]["ok"] = False
@@ -86,5 +86,5 @@ def test_a_round_of_an_earlier_release_keeps_its_verdicts():
 def test_the_page_says_what_was_really_sent():
     rounds = [loaded(20), loaded(10)]
     rounds[0].operations += around([("ok", 5)], USER_LOCUSTFILE_PATH, 250) + around([("ok", 5)], "http-shop/read", 200)
-    said = stated_load.really_sent([*map(measured.sent, rounds)])
+    said = stated_load.really_sent([*map(measured.sent_rates, rounds)])
     assert said == "Requests really sent each second: 4 by your locustfile, 5 to your paths, 10 to 20 by Locust."

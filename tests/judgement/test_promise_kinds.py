@@ -9,7 +9,9 @@ import pytest
 import yaml
 
 from chaosblink.judgement import promises
-from chaosblink.judgement.promises import PromiseError, keep, load, of_run
+from chaosblink.judgement.promise_entries import PromiseError
+from chaosblink.judgement.promises import load
+from chaosblink.judgement.run_promises import promises_in_force, store_promises_if_missing
 
 RELEASED = yaml.safe_load((Path(__file__).parents[1] / "data/released_promises.yaml").read_text())
 EVERY = {*RELEASED["every"], "normal-service", "rules-still-hold", "people-get-in"}
@@ -76,9 +78,9 @@ def test_a_broken_experiment_keeps_its_promises(folder, damage):
 
 def test_a_runs_copy_is_read_without_the_experiments(folder, tmp_path):
     today = load()
-    keep(tmp_path)
+    store_promises_if_missing(tmp_path)
     shutil.rmtree(folder)
-    assert of_run(tmp_path) == today
+    assert promises_in_force(tmp_path) == today
 
 
 def test_names_add_to_a_kind_and_exceptions_leave_it(tmp_path):

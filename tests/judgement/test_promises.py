@@ -12,7 +12,9 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement import promises
-from chaosblink.judgement.promises import PromiseError, judged_by, keep, load, of_run
+from chaosblink.judgement.promise_entries import PromiseError
+from chaosblink.judgement.promises import load
+from chaosblink.judgement.run_promises import describe_promises_in_force, promises_in_force, store_promises_if_missing
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.recording.files import PROMISES
 from tests.support.synthetic_run import build
@@ -99,7 +101,7 @@ def report(*arguments):
 def test_a_bound_changed_since_changes_a_verdict_only_when_asked(run, stricter):
     code, said = report(run)
     assert (code, said.split()[0]) == (0, "KEPT")
-    assert judged_by(run, "local") == "the run's own; changed since: redis-writes-back (1, not 6000)"
+    assert describe_promises_in_force(run, "local") == "the run's own; changed since: redis-writes-back (1, not 6000)"
     code, said = report(run, "--promises", stricter)
     assert (code, said.split()[0]) == (1, "BROKEN")
     assert str(stricter) in (run / "index.html").read_text()
@@ -125,8 +127,8 @@ def test_without_a_case_name_the_sentence_is_the_name_in_junit(run, tmp_path):
 @pytest.mark.usefixtures("run", "stricter")  # in this order
 def test_a_run_that_an_earlier_release_judged_keeps_those_bounds(run):
     (run / PROMISES).unlink()
-    keep(run)
-    assert {promise.id: promise.bound for promise in of_run(run)}["redis-writes-back"] == 6000
+    store_promises_if_missing(run)
+    assert {promise.id: promise.bound for promise in promises_in_force(run)}["redis-writes-back"] == 6000
     assert {verdict.verdict for verdict in read_verdicts(run)} == {"pass"}
 
 

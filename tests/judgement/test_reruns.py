@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import _is_final, about_data, is_late, to_repeat
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.reruns import _is_final, experiments_to_repeat, failed_only_on_time, finds_data_damage
 from chaosblink.recording.verdicts import Judgement, Measured, Verdict
 
 
@@ -30,7 +30,7 @@ def test_only_failed_experiments_are_repeated_and_only_once(tmp_path: Path) -> N
         ("redis-master-kill", "nothing-acknowledged-is-lost", "unknown"),
         ("node-kill", "nothing-acknowledged-is-lost", "not run"),
     )
-    assert to_repeat(run) == ("redis-master-kill",)
+    assert experiments_to_repeat(run) == ("redis-master-kill",)
 
 
 @pytest.mark.parametrize(
@@ -48,11 +48,11 @@ def test_only_failed_experiments_are_repeated_and_only_once(tmp_path: Path) -> N
 )
 def test_a_failure_that_no_rerun_can_excuse_stays(tmp_path: Path, promise: str, word: Judgement) -> None:
     run = _judged(tmp_path, ("redis-master-kill", "redis-writes-back", "fail"), ("redis-master-kill", promise, word))
-    assert to_repeat(run) == ()
+    assert experiments_to_repeat(run) == ()
 
 
 def test_a_good_run_needs_no_second_one(tmp_path: Path) -> None:
-    assert to_repeat(_judged(tmp_path, ("vault-leader-kill", "vault-writes-back", "pass"))) == ()
+    assert experiments_to_repeat(_judged(tmp_path, ("vault-leader-kill", "vault-writes-back", "pass"))) == ()
 
 
 LATE: tuple[str, str, Judgement] = ("redis-master-kill", "redis-writes-back", "fail")
@@ -60,13 +60,15 @@ LATE: tuple[str, str, Judgement] = ("redis-master-kill", "redis-writes-back", "f
 
 def test_on_a_slow_machine_late_times_cause_no_rerun(tmp_path: Path) -> None:
     run = _judged(tmp_path, LATE, ("vault-leader-kill", "vault-writes-back", "pass"))
-    assert to_repeat(run) == ("redis-master-kill",)
-    assert to_repeat(run, slow_machine=True) == ()
+    assert experiments_to_repeat(run) == ("redis-master-kill",)
+    assert experiments_to_repeat(run, slow_machine=True) == ()
 
 
 def test_a_known_loss_neither_causes_nor_prevents_a_rerun(tmp_path: Path) -> None:
     run = _judged(tmp_path, LATE, ("vault-leader-kill", "nothing-acknowledged-is-lost", "fail"))
-    assert to_repeat(run, known=["vault-leader-kill/nothing-acknowledged-is-lost"]) == ("redis-master-kill",)
+    assert experiments_to_repeat(run, known=["vault-leader-kill/nothing-acknowledged-is-lost"]) == (
+        "redis-master-kill",
+    )
 
 
 @pytest.mark.parametrize(("time", "repeated"), [("fail", ()), ("not timed", ()), ("pass", ("vault-leader-kill",))])
@@ -74,7 +76,10 @@ def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
     tmp_path: Path, time: Judgement, repeated: tuple[str, ...]
 ) -> None:
     (tmp_path / "run.json").write_text(json.dumps({"options": {"strict": True}}))
-    assert to_repeat(_judged(tmp_path, (*LATE[:2], time), ("vault-leader-kill", "fault-bites", "unknown"))) == repeated
+    assert (
+        experiments_to_repeat(_judged(tmp_path, (*LATE[:2], time), ("vault-leader-kill", "fault-bites", "unknown")))
+        == repeated
+    )
 
 
 @pytest.mark.parametrize(
@@ -89,15 +94,17 @@ def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
 )
 def test_a_slow_machine_excuses_nothing_else(broken: tuple[str, str, Judgement], measured: float | None) -> None:
     [promise] = [each for each in promises.load() if each.id == broken[1]]
-    assert not is_late(broken[2], Measured([20_000, measured]), promise.checker)
+    assert not failed_only_on_time(broken[2], Measured([20_000, measured]), promise.checker)
 
 
 def test_the_data_checkers_exist_and_judge_no_times() -> None:
-    assert [each.id for each in promises.load() if about_data(each.checker) and checker(each.checker).TIMING] == []
+    assert [
+        each.id for each in promises.load() if finds_data_damage(each.checker) and get_checker(each.checker).TIMING
+    ] == []
 
 
 def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
-    untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
+    untimed = {promise.checker for promise in promises.load() if not get_checker(promise.checker).TIMING}
     repeated = {"alert", "configured", "metric", "proof", "recording", "normal_service", "residue", "restored_within"}
     repeated |= {"recovers_unaided", "failover", "leader_stays", "people"}
     assert {name for name in untimed if not _is_final(name)} == repeated

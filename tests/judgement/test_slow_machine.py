@@ -15,8 +15,8 @@ from chaosblink.history import Event, Operation
 from chaosblink.judgement import attempts, promises
 from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.speed_before_fault import allowance
-from chaosblink.judgement.verdicts import check_rounds, judge_experiment
+from chaosblink.judgement.experiment_verdicts import judge_experiment, judge_rounds
+from chaosblink.judgement.speed_before_fault import machine_factor
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.verdicts import Verdict
@@ -114,7 +114,7 @@ def test_one_sample_does_not_decide_the_pace(usual: float, once: float, verdict:
 def test_a_slow_machine_gets_proportionally_more_time() -> None:
     assert judged(back_after(8.9, signals(work=1.5))).verdict == "not timed"
     assert "does not explain it" in judged(back_after(9.1, signals(work=1.5))).why
-    assert allowance(back_after(5, signals(work=0.5)))[0] == 1, "a fast one is promised no less"
+    assert machine_factor(back_after(5, signals(work=0.5)))[0] == 1, "a fast one is promised no less"
 
 
 def test_cpu_used_by_other_programs_extends_the_bound() -> None:
@@ -213,16 +213,16 @@ def test_a_slow_machine_does_not_excuse_timeouts_that_go_on(work: float) -> None
 
 def test_a_pod_does_not_claim_to_have_seen_other_programs() -> None:
     stolen = [Event(event.at, "stolen", {"percent": 4, "cores": 2}) for event in signals()[70:]]
-    said = str(machine.measured(back_after(3, stolen)))
+    said = str(machine.machine_state(back_after(3, stolen)))
     assert said == "a hypervisor withheld 2% of the suite's node (a pod cannot see other programs)"
 
 
 def test_cpu_that_was_withheld_long_after_the_fault_is_named_but_excuses_nothing() -> None:
     percents = {second: 2 if second < 20 else 44 for second in range(-5, 60)}
     stolen = [Event(T0 + at * 1000 * MS, "stolen", {"percent": taken, "cores": 2}) for at, taken in percents.items()]
-    found = machine.measured(back_after(3, stolen))
+    found = machine.machine_state(back_after(3, stolen))
     assert "withheld 1% of the suite's node and up to 22% at other times" in str(found)
-    assert allowance(back_after(3, stolen))[0] == pytest.approx(1.01, abs=0.001)
+    assert machine_factor(back_after(3, stolen))[0] == pytest.approx(1.01, abs=0.001)
 
 
 def test_a_path_that_never_recovers_fails_on_any_machine() -> None:
@@ -257,8 +257,10 @@ def test_a_repeat_for_another_cause_does_not_replace_a_late_round(name: str) -> 
     assert verdict.measured.rounds == pytest.approx([17_900, 3000], abs=20)
 
 
-def due(*rounds: Round, **options: bool) -> dict[int, attempts.Cause]:
-    return attempts.due(check_rounds(Run(Path()), RunExperiment(EXPERIMENT, list(rounds)), PROMISES), **options)
+def due(*rounds: Round, **options: bool) -> dict[int, attempts.RepeatCause]:
+    return attempts.rounds_to_repeat(
+        judge_rounds(Run(Path()), RunExperiment(EXPERIMENT, list(rounds)), PROMISES), **options
+    )
 
 
 def untimed(number: int = 1, **settings: Any) -> Round:
@@ -267,7 +269,7 @@ def untimed(number: int = 1, **settings: Any) -> Round:
 
 def test_an_untimed_round_is_due_until_an_attempt_is_timed() -> None:
     rounds = [untimed(), back_after(3, number=2)]
-    assert due(*rounds) == {1: attempts.Cause.UNTIMED}
+    assert due(*rounds) == {1: attempts.RepeatCause.UNTIMED}
     rounds.append(untimed(3, repeats=1, retimes=True))
     assert (list(due(*rounds)), judged(*rounds).verdict) == ([1], "not timed")
     rounds.append(back_after(4, number=4, repeats=1, retimes=True))

@@ -14,9 +14,10 @@ from typing import Any
 
 import pytest
 
+from chaosblink.judgement.assertions import assert_kept
 from chaosblink.judgement.checkers.finding import Checker, Finding
-from chaosblink.judgement.verdicts import judge, keeps, read_verdicts, write_verdicts
-from chaosblink.recording.files import APPLICATIONS
+from chaosblink.judgement.verdicts import judge, read_verdicts, write_verdicts
+from chaosblink.recording.files import STOCK_WRITES
 from chaosblink.recording.verdicts import Measured, Verdict
 from tests.support import synthetic_run
 from tests.support.recordings.gold import PROMISES, _finding, _lean
@@ -113,9 +114,9 @@ def test_missing_and_broken_files_are_unknown_and_named(broken: str, run: Path) 
 
 
 def test_recorded_files_are_required_and_those_an_old_release_lacked_are_not_judged(run: Path) -> None:
-    promise, file = "postgresql-applications-back", run / EXPERIMENT / "round-01" / APPLICATIONS
+    promise, file = "postgresql-applications-back", run / EXPERIMENT / "round-01" / STOCK_WRITES
     assert promise not in {verdict.promise for verdict in judge(run)}
-    (run / "run.json").write_text(json.dumps({"records": [APPLICATIONS]}))
+    (run / "run.json").write_text(json.dumps({"records": [STOCK_WRITES]}))
     assert _one(judge(run), promise).verdict == "pass"
     file.unlink()
     assert _one(judge(run), promise).verdict == "unknown"
@@ -167,10 +168,10 @@ def test_an_experiment_that_could_not_be_run_here_is_not_run(tmp_path: Path) -> 
     verdicts = judge(tmp_path)
     assert {verdict.verdict for verdict in verdicts} == {"not run"}
     skipped: list[str] = []
-    keeps(verdicts, "postgresql-writes-back", EXPERIMENT, not_run=skipped.append)
+    assert_kept(verdicts, "postgresql-writes-back", EXPERIMENT, not_run=skipped.append)
     assert skipped == ["no network namespaces"]
     with pytest.raises(AssertionError, match="NOT RUN"):
-        keeps(verdicts, "postgresql-writes-back", EXPERIMENT)
+        assert_kept(verdicts, "postgresql-writes-back", EXPERIMENT)
 
 
 def test_foreign_round_facts_are_unknown_and_not_a_crash(run: Path) -> None:
@@ -274,7 +275,7 @@ def _verdict(**changes: Any) -> Verdict:
 
 def test_a_broken_promise_is_one_readable_paragraph() -> None:
     with pytest.raises(AssertionError) as raised:
-        keeps([_verdict()], "p", EXPERIMENT)
+        assert_kept([_verdict()], "p", EXPERIMENT)
     assert str(raised.value) == (
         "Writes are back: FAIL in postgresql-primary-kill. Bound 12000 ms; measured by round: 5000.5, ?, 13000 ms. "
         "round 3: away 13000 ms. Evidence: a/round-03/history.jsonl. Repeat it with: again 3"
@@ -283,10 +284,10 @@ def test_a_broken_promise_is_one_readable_paragraph() -> None:
 
 def test_unknown_and_no_verdict_at_all_keep_nothing() -> None:
     with pytest.raises(AssertionError, match="UNKNOWN"):
-        keeps([_verdict(verdict="unknown")], "p", EXPERIMENT)
+        assert_kept([_verdict(verdict="unknown")], "p", EXPERIMENT)
     with pytest.raises(AssertionError, match="no verdict"):
-        keeps([_verdict()], "q", EXPERIMENT)
-    keeps([_verdict(verdict="pass")], "p", EXPERIMENT)
+        assert_kept([_verdict()], "q", EXPERIMENT)
+    assert_kept([_verdict(verdict="pass")], "p", EXPERIMENT)
 
 
 def test_a_verdict_has_the_fields_of_the_contract() -> None:

@@ -10,8 +10,8 @@ import pytest
 
 from chaosblink.judgement.verdicts import judge
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.files import ADDED
-from chaosblink.recording.round_rules import CURRENT
+from chaosblink.recording.files import OPTIONAL_RECORDINGS
+from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import BREAKAGES
@@ -52,8 +52,8 @@ def _step(kind, provider, **result):
 def test_a_custom_experiment_must_keep_its_own_steady_state(journal: Any, word: str, why: str, tmp_path: Path) -> None:
     folder = tmp_path / "mine/round-01"
     folder.mkdir(parents=True)
-    (tmp_path / "run.json").write_text(json.dumps({"records": ADDED}))
-    (folder / "round.json").write_text(json.dumps({"rules": CURRENT}))
+    (tmp_path / "run.json").write_text(json.dumps({"records": OPTIONAL_RECORDINGS}))
+    (folder / "round.json").write_text(json.dumps({"rules": CURRENT_RELEASE}))
     if journal:
         (folder / "journal.json").write_text(json.dumps({"status": "completed"} | journal))
     [verdict] = [each for each in judge(tmp_path) if each.promise == "own-steady-state"]
@@ -68,7 +68,7 @@ def test_a_custom_experiment_must_lose_no_write(breakage: str, word: str, lost: 
         BREAKAGES[breakage].spoil(recording)
     synthetic_run.write(tmp_path, recording)
     (tmp_path / POSTGRESQL.name).rename(tmp_path / "mine")
-    (tmp_path / "run.json").write_text(json.dumps({"records": ADDED}))
+    (tmp_path / "run.json").write_text(json.dumps({"records": OPTIONAL_RECORDINGS}))
     words = {each.promise: each.verdict for each in judge(tmp_path)}
     assert (words["own-postgresql-loses-nothing"], words["own-vault-loses-nothing"]) == (word, "pass")
     publish(tmp_path)

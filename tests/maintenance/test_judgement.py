@@ -7,7 +7,7 @@ import pytest
 
 from chaosblink.experiments import watched_maintenance
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.one_round import judge_promise
 from chaosblink.maintenance import unseen_stores
@@ -47,11 +47,11 @@ def recording(end=None, lost=()):
 
 @pytest.mark.parametrize(("end", "verdict"), [(None, "pass"), ({"ends": "failed"}, "fail"), ({}, "unknown")])
 def test_only_a_recorded_success_passes(end, verdict):
-    assert checker("maintenance_succeeds")(recording(end), 0).verdict == verdict
+    assert get_checker("maintenance_succeeds")(recording(end), 0).verdict == verdict
 
 
 def test_leaders_may_take_turns_but_not_overlap():
-    check, sound = checker("leaders_take_turns"), recording()
+    check, sound = get_checker("leaders_take_turns"), recording()
     assert check(sound, 0, stores="postgresql").verdict == "pass"
     both = [replace(op, server="a") if tenth in range(301, 350, 2) else op for tenth, op in enumerate(sound.operations)]
     assert check(replace(sound, operations=both), 0, stores="postgresql").verdict == "fail"
@@ -59,12 +59,12 @@ def test_leaders_may_take_turns_but_not_overlap():
 
 @pytest.mark.parametrize(("bound", "verdict"), [(6000, "pass"), (4000, "fail")])
 def test_each_outage_of_a_stock_client_has_the_whole_bound(bound, verdict):
-    assert checker("each_stock_outage")(recording(), bound, stores="postgresql").verdict == verdict
+    assert get_checker("each_stock_outage")(recording(), bound, stores="postgresql").verdict == verdict
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [((198, 399), "pass"), ((101,), "fail"), ((320,), "fail")])
 def test_may_lose_counts_from_each_interruption(lost, verdict):
-    found = checker("bounded_loss")(recording(lost=lost), 1000, stores="postgresql", copies={}, side="around")
+    found = get_checker("bounded_loss")(recording(lost=lost), 1000, stores="postgresql", copies={}, side="around")
     assert found.verdict == verdict
 
 
@@ -86,13 +86,13 @@ def test_thirty_short_outages_add_up(bound, verdict):
     leaders = ["a"] * 200 + ([""] * 140 + ["a"] * 40) * 30 + ["a"] * 100
     writes = [write(*each, path) for each in enumerate(leaders) for path in (PATH, "postgresql/fresh")]
     paths = {op.path: {"interval_ms": 100} for op in writes}
-    found = checker("total_outage")(replace(recording(), operations=writes, settings={"paths": paths}), bound)
+    found = get_checker("total_outage")(replace(recording(), operations=writes, settings={"paths": paths}), bound)
     assert (found.verdict, found.measured) == (verdict, 420_000)
 
 
 def test_an_outage_without_an_end_has_no_sum():
     cut = replace(recording(), operations=recording().operations[:420])
-    assert checker("total_outage")(cut, 60_000).verdict == "unknown"
+    assert get_checker("total_outage")(cut, 60_000).verdict == "unknown"
 
 
 MOVED = {"postgresql": {"why": "it has moved to green", "moved_to": {}}}
@@ -101,7 +101,7 @@ LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
 
 def judged(recorded, unseen, name, bound, **arguments):
     promise = replace(watched_maintenance._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
-    excused = checkers_unseen.locked_out(recorded.operations, unseen)
+    excused = checkers_unseen.ids_after_lockout(recorded.operations, unseen)
     return judge_promise(
         replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {}
     )
@@ -110,7 +110,9 @@ def judged(recorded, unseen, name, bound, **arguments):
 @pytest.mark.parametrize(("lost", "verdict"), [((), "pass"), ((199,), "fail"), (range(200), "unknown")])
 def test_the_writes_are_looked_for_where_the_service_has_moved(lost, verdict):
     made = recording(lost=lost)
-    made.patient = checkers_unseen.without_bypasses([write(500, "old", "postgresql/patient-direct")], MOVED, made.t0)
+    made.patient = checkers_unseen.discount_bypassing_writes(
+        [write(500, "old", "postgresql/patient-direct")], MOVED, made.t0
+    )
     made.final_reads = [unseen_stores.incomplete_if_inconclusive(made.final_reads[0], MOVED, made.operations[:100])]
     assert judged(made, MOVED, "durability", 0, stores="postgresql", copies={"postgresql": 2}).verdict == verdict
     assert judged(made, MOVED, "leaders_take_turns", 0, stores="postgresql").why == "it has moved to green"

@@ -107,7 +107,7 @@ def test_a_missing_shard_fails_the_run(name: str) -> None:
 
 def test_an_interrupted_shard_fails_the_run_despite_its_stored_verdicts() -> None:
     shutil.rmtree(TWO / REDIS)
-    inventory.replace(TWO)
+    inventory.reset_to_present_files(TWO)
     assert chaosblink("combine", ONE, TWO, "--into", ALL).exit_code == 1
     assert words(ALL, REDIS) == {"unknown"}
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.judgement.verdicts import WHOLE, write_verdicts
+from chaosblink.judgement.verdicts import EVIDENCE_COMPLETE_ID, write_verdicts
 from chaosblink.recording import circumstances, inventory, own_tests
 from chaosblink.recording.files import CIRCUMSTANCES, INVENTORY
 from chaosblink.runs import evidence
@@ -31,7 +31,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (run / SUITES).write_text(json.dumps([passed | {"promise": name} for name in "ab"]))
     for name in "ab":
         own_tests.record(run, name, "pass")
-    with circumstances.under_way(run):
+    with circumstances.failed_until_finished(run):
         pass
     call(0, "report", run)
     return run
@@ -71,7 +71,7 @@ def test_a_loss_counts_until_the_file_is_restored(
     whole: Path, run: Path, name: str, damage: Callable[[Path], None]
 ) -> None:
     damage(run / name)
-    assert words(run)[WHOLE] == words(run)[WHOLE] == "unknown"
+    assert words(run)[EVIDENCE_COMPLETE_ID] == words(run)[EVIDENCE_COMPLETE_ID] == "unknown"
     shutil.copytree(whole, run, dirs_exist_ok=True, ignore=shutil.ignore_patterns(INVENTORY, "verdicts.json"))
     assert words(run) == {}
 
@@ -90,7 +90,7 @@ def test_every_file_that_is_judged_is_listed(whole: Path, tmp_path: Path) -> Non
     files = [*(run / ROUND).glob("*.json*"), *(run / name for name in ("plan.json", "promises.json"))]
     for file in files:
         empty(file)
-    assert len(inventory.lost(run)) == len(files) > 10
+    assert len(inventory.describe_losses(run)) == len(files) > 10
 
 
 @pytest.mark.parametrize("name", [SUITES, "promises.json", "circumstances.json"])
@@ -109,7 +109,7 @@ def test_a_failure_outlives_its_file(run: Path) -> None:
     own_tests.record(run, "c", "fail")
     assert words(run) == {"c": "fail"}
     (run / TESTS).unlink()
-    assert words(run) == words(run) == {"c": "fail", WHOLE: "unknown"}
+    assert words(run) == words(run) == {"c": "fail", EVIDENCE_COMPLETE_ID: "unknown"}
 
 
 def test_a_failure_outlives_a_recording_that_no_longer_shows_it(run: Path) -> None:
@@ -121,13 +121,13 @@ def test_a_failure_outlives_a_recording_that_no_longer_shows_it(run: Path) -> No
 
 def test_a_killed_run_needs_its_circumstances(whole: Path, tmp_path: Path) -> None:
     run = shutil.copytree(whole, tmp_path / "run", ignore=shutil.ignore_patterns(INVENTORY, "verdicts.json"))
-    with circumstances.under_way(run):
+    with circumstances.failed_until_finished(run):
         killed = shutil.copytree(run, tmp_path / "killed", ignore=shutil.ignore_patterns(CIRCUMSTANCES))
     assert "circumstances.json is missing" in call(2, "report", killed)
 
 
 def test_a_report_during_the_run_does_not_count(run: Path) -> None:
-    with circumstances.under_way(run):
+    with circumstances.failed_until_finished(run):
         write_verdicts(run)
         (run / RETRY).rename(run / EXPERIMENT / "interrupted-02")
     assert words(run) == {}

@@ -8,7 +8,7 @@ import pytest
 from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.judgement.checkers import durability
 from chaosblink.recording import round_folder
-from chaosblink.recording.files import APPLICATIONS, STOCK_READS
+from chaosblink.recording.files import STOCK_READS, STOCK_WRITES
 
 SERVERS = {"db-0": "primary", "db-1": "standby"}
 READ_AT = 100
@@ -27,7 +27,7 @@ def judged(folder, writes, stock_reads):
     (folder / "round.json").write_text(json.dumps({"component": "postgresql", "paths": {OWN.path: {}}}))
     append_records(folder / "history.jsonl", [OWN])
     append_records(folder / "final_reads.jsonl", reads(OWN.id))
-    append_records(folder / APPLICATIONS, writes)
+    append_records(folder / STOCK_WRITES, writes)
     append_records(folder / STOCK_READS, stock_reads)
     return durability.check(round_folder.load(folder), 0, "under-fault", {"postgresql": 2})
 

@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.round_rules import CURRENT
+from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold
@@ -24,7 +24,7 @@ from tests.support.verdicts import a_verdict
 def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_path: Path, gold: Recording) -> None:
     pace = {"work_us": 4 * machine.REFERENCE_US}
     samples = [Event(gold.t0 + second * SECOND, MACHINE_EVENT, pace) for second in range(-10, 60)]
-    late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": CURRENT})
+    late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": CURRENT_RELEASE})
     late.reads = [replace(read, ids=[*read.ids]) for read in gold.reads]
     BREAKAGES["slow"].spoil(late)
     synthetic_run.write(tmp_path, late)
@@ -47,4 +47,4 @@ def test_a_repeat_that_is_untimed_itself_gives_no_figure_for_the_logins():
     sound, untimed = Round("kill", 1, Path()), Round("kill", 2, Path(), {"repeats": 1, "retimes": True})
     promise = next(each for each in promises.load() if each.id == "logins-recover-with-postgresql")
     verdict = {"verdict": "pass", "not_counted": {"2": "the machine left it untimed"}}
-    assert attempts.left_out([a_verdict(verdict, promise)], [sound, untimed]) == {2}
+    assert attempts.numbers_not_counted([a_verdict(verdict, promise)], [sound, untimed]) == {2}

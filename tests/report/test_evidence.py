@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import SERVER_STATES_EVENT, Event, WallClock, append_records
-from chaosblink.judgement.checkers.durability import Tally
+from chaosblink.judgement.checkers.server_copies import WriteTally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.recording import traits
 from chaosblink.report.diagnosis.likely_settings import advice_for, evidence_of
@@ -59,7 +59,7 @@ def test_replication_is_not_blamed_for_other_losses(writes, events, stores, inst
 @pytest.mark.parametrize(("fault", "waited", "named"), [("pause", 21, True), ("pause", 9, False), ("kill", 21, False)])
 def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(fault, waited, named):
     recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD], **traits.for_timeline(fault))
+    recorded.fault_events("bitten")[0].data.update(fault=fault, victims=[OLD], **traits.timeline_data(fault))
     recorded.applications = [replace(write(waited, path="postgresql/pool"), start=T0, outcome="fail")]
     assert ("open connections of pool waited for the old leader" in told(recorded)) == named
 
@@ -67,7 +67,7 @@ def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(
 @pytest.mark.parametrize("fault", ["node-pause", "node-isolate"])
 def test_a_proxy_on_a_lost_node_is_not_asked_to_close_connections(fault):
     recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD, "edge-0"], **traits.for_timeline(fault))
+    recorded.fault_events("bitten")[0].data.update(fault=fault, victims=[OLD, "edge-0"], **traits.timeline_data(fault))
     recorded.applications = [replace(write(21, path="postgresql/pool"), start=T0, outcome="unknown")]
     assert "pool waited for the lost node. Give the clients a deadline" in told(recorded)
     assert "on-marked-down" not in told(recorded)
@@ -102,14 +102,14 @@ def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication(
 
 def killed(*lost):
     recorded = losing([*lost], FAILOVER)
-    recorded.faults("bitten")[0].data.update(fault="kill", victims=[OLD], **traits.for_timeline("kill"))
+    recorded.fault_events("bitten")[0].data.update(fault="kill", victims=[OLD], **traits.timeline_data("kill"))
     return figures(recorded)
 
 
 def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
     one = killed()
     assert not [*about_disk([one])]
-    one.recorded.faults("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
+    one.recorded.fault_events("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
     one.recorded.events.append(Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]}))
     assert [*about_disk([one, one])] == ["db1 was stuck.", "The full disk was simulated. A real one differs."]
 
@@ -125,5 +125,5 @@ def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writ
 
 @pytest.mark.parametrize(("kind", "lost", "warns"), [("plain", 0, True), ("plain", 1, False), ("confirmed", 0, False)])
 def test_plain_writes_beside_confirmed_ones_get_that_warning_too(kind, lost, warns):
-    one = replace(killed(), only_confirmed=True, kinds_of_writes={kind: Tally(9, lost, None)})
+    one = replace(killed(), only_confirmed=True, kinds_of_writes={kind: WriteTally(9, lost, None)})
     assert ("lagging replicas" in "".join(about_lag(None, [one], []))) == warns

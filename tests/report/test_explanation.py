@@ -7,7 +7,7 @@ import pytest
 
 from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, FailoverWait
 from chaosblink.history import Event, Operation
-from chaosblink.judgement.impact.downtime import downtimes
+from chaosblink.judgement.impact.downtime import downtimes_worst_first
 from chaosblink.products.postgresql.waits import patroni_waits
 from chaosblink.publish.outputs import render
 from chaosblink.publish.snapshots import snapshot_of
@@ -35,11 +35,11 @@ def said(leader=9, fresh=25, pool=0, *, waits=(TTL, CHECKS), fault="kill", by="p
     events += [role(1000 * leader + 2, by, "primary"), role(1000 * fresh + 8000, by, "primary")] if leader else []
     events += [Event(T0 + undone * SECOND, "fault", {"event": "reverted"})] if undone else []
     recorded = a_round(writes, events, waits=[asdict(each) for each in waits], **more.get("settings", {}))
-    recorded.faults("bitten")[0].data.update(
-        fault=fault, victims=recorded.settings["victims"], **traits.for_timeline(fault)
+    recorded.fault_events("bitten")[0].data.update(
+        fault=fault, victims=recorded.settings["victims"], **traits.timeline_data(fault)
     )
     recorded.patient, recorded.applications = more.get("patient", []), more.get("stock", [])
-    return explained(downtimes([], [figures(recorded)])[0])[0]
+    return explained(downtimes_worst_first([], [figures(recorded)])[0])[0]
 
 
 def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():

@@ -10,9 +10,9 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import Operation
-from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
+from chaosblink.judgement import promise_entries
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.checkers.facts import ErrorGroup, Fact, What, format_duration
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.verdicts import judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
@@ -21,7 +21,7 @@ from chaosblink.publish.snapshots import take
 from chaosblink.recording import own_tests, summary_file
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.recording.snapshot import rate_in
+from chaosblink.recording.snapshot import lowest_rate_in_words
 from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.report.overview import summary, view
 from chaosblink.report.rounds.figures import figures, measure_run
@@ -87,14 +87,14 @@ def test_vaults_advice_needs_only_its_word_for_the_state(why, blames_seal):
 
 @pytest.mark.parametrize(("said", "blames_seal"), [("Vault is sealed", True), ("permission denied", False)])
 def test_a_cause_comes_from_the_servers_answer_and_not_from_our_sentence(said, blames_seal):
-    facts = [Fact(What.FAILED_TO_THE_END, errors=[Errors(3, "503", said)]).stored()]
+    facts = [Fact(What.FAILED_TO_THE_END, errors=[ErrorGroup(3, "503", said)]).stored()]
     why = "other words" if blames_seal else "our own sentence says sealed"
     row = {"promise": "p", "experiment": "vault-kill", "verdict": "fail", "why": why, "measured": {}, "facts": facts}
     assert bool(advice_on({"vault": {"seal": "shamir"}}, row)) == blames_seal
 
 
 def test_a_promise_names_the_key_of_its_own_bound():
-    keyed = [each for each in promises.of_engine() if "bound_key" in each]
+    keyed = [each for each in promise_entries.builtin_entries() if "bound_key" in each]
     assert keyed
     assert all(each["bound_key"].endswith(each["bound"]) for each in keyed)
 
@@ -114,7 +114,7 @@ def run(tmp_path_factory):
     tests = [("It votes", "pass"), ("It plays", "not run"), ("Pods spread", "not run", What.DOES_NOT_APPLY)]
     (folder / CONFORMANCE).write_text(json.dumps([conformance_test(*each) for each in tests]))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(checker("residue"), "judge", lambda *_: Finding("fail", 1, "a {lock} is left"))
+        patch.setattr(get_checker("residue"), "judge", lambda *_: Finding("fail", 1, "a {lock} is left"))
         publish(folder)
     return folder
 
@@ -160,11 +160,11 @@ def test_every_time_agrees_wherever_it_appears(run, outputs):
     for text in outputs:
         said = re.findall(r"[Ww]rites were down for ([\d.]+ s)|([\d.]+ s) without writes", text)
         assert len(said) > 1
-        assert {*map("".join, said)} == {seconds(ms)}
+        assert {*map("".join, said)} == {format_duration(ms)}
     cells = (
-        f"{seconds(ms)[:-2]} > 12 s",
-        f"{seconds(ms)} limit 12 s",
-        f"| **{seconds(ms)}**<br><sub>limit 12 s</sub> |",
+        f"{format_duration(ms)[:-2]} > 12 s",
+        f"{format_duration(ms)} limit 12 s",
+        f"| **{format_duration(ms)}**<br><sub>limit 12 s</sub> |",
     )
     assert all(cell in text for cell, text in zip(cells, outputs, strict=True))
     assert f"max {ms:,.0f} ms" in (run / "junit.xml").read_text()
@@ -207,13 +207,13 @@ def test_the_sentences_of_earlier_releases_are_still_understood():
     why = "round 1: a; b; round 3: service for c returned only after we undid the fault"
     first, second = a_verdict({"why": why}).facts
     assert (first.text, first.needed_undo, second.round, second.needed_undo) == ("a; b", False, 3, True)
-    assert rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
-    assert rate_in("arriving with about 35 % of the capacity", 200) == 70
+    assert lowest_rate_in_words("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
+    assert lowest_rate_in_words("arriving with about 35 % of the capacity", 200) == 70
 
 
 def test_the_cells_of_an_earlier_summary_get_their_flags():
     unmeasured = {"measured": "not measured", "promised": "8 s", "verdict": "unknown"}
     unlimited = {"measured": "up to 9 s", "promised": "nothing", "verdict": "not run", "limit": "no limit"}
-    [fault] = summary_file.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
+    [fault] = summary_file.add_missing_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
     flags = {name: (cell["is_measured"], cell["is_unlimited"]) for name, cell in fault.items()}
     assert flags == {"data": (False, False), "writes": (True, True)}

@@ -24,7 +24,7 @@ def round_of(pattern, roles=(), fault="kill", victim="identity-0", **settings):
     settings |= {"component": "identity", "victims": [victim], "paths": {"login": {"interval_ms": 400}}}
     operations = [replace(op, op="login", server="") for op in around([*pattern, ("ok", 20)], "login", 400)]
     recorded = a_round(operations, events, **settings)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[victim], **traits.for_timeline(fault))
+    recorded.fault_events("bitten")[0].data.update(fault=fault, victims=[victim], **traits.timeline_data(fault))
     return recorded
 
 
@@ -47,7 +47,7 @@ def test_one_failed_login_is_not_a_long_outage():
 def test_a_limit_that_it_breaks_is_named_with_the_time_that_was_judged():
     recorded = round_of(LATE)
     found = outage.check(recorded, 8000, ["login"])
-    facts = [each.stored(1) for each in found.stated]
+    facts = [each.stored(1) for each in found.facts_or_note]
     judged, rounds = broken("outage", found.measured, 8000, facts, paths=["login"]), [figures(recorded)]
     cell = answers.logins(judged, rounds)
     assert (found.verdict, cell.verdict, _cell(cell).plain) == ("fail", "fail", "0.5 s")

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import SUMMARY
 from chaosblink.report.wording import anchor
@@ -136,7 +136,7 @@ def test_held_logins_are_an_outage_although_none_failed(runs):
     logins = runs["held logins"][HAND_OVER].row["logins"]
     assert (logins["verdict"], logins["figures"]["failed"], logins["limit"]) == ("pass", 0, "6 s")
     assert 1700 < logins["figures"]["down"] == logins["figures"]["judged"] < 2000
-    assert f"login: down for {seconds(logins['figures']['down'])}" in runs["held logins"][HAND_OVER].section
+    assert f"login: down for {format_duration(logins['figures']['down'])}" in runs["held logins"][HAND_OVER].section
 
 
 def test_a_late_time_is_drawn_as_late(runs):

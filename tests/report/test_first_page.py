@@ -11,9 +11,9 @@ import pytest
 from rich.console import Console
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement.checkers.logins import Logins
+from chaosblink.judgement.checkers.logins import LoginCounts
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.downtime import TIMED, covers_a_writer, downtimes
+from chaosblink.judgement.impact.downtime import OUTAGE_CHECKERS, covers_a_writer, downtimes_worst_first
 from chaosblink.judgement.promises import load
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import SUMMARY
@@ -80,7 +80,7 @@ def test_a_bound_after_the_end_of_the_fault_does_not_hide_the_time_before():
     rounds = [round_without_writes((0, 25.4), store="redis-1", reverted=25)]
     found = writes(about, rounds)
     assert (found.measured, found.details) == ("25.5 s", ["back 0.4 s after the fault ended"])
-    drawn = strip(downtimes(about, rounds)[0])
+    drawn = strip(downtimes_worst_first(about, rounds)[0])
     assert (drawn.start, drawn.fault_end, drawn.bound.at) == ("fault for 25 s", 52.5, BOUND_AT)
 
 
@@ -88,7 +88,7 @@ def test_a_bound_on_each_interruption_does_not_hide_their_sum():
     about, rounds = [judged("every-switchover-is-short")], [round_without_writes((0, 1), (3, 6), (8, 9))]
     found = writes(about, rounds)
     assert (found.measured, found.details) == ("5.1 s", ["3 interruptions of up to 3.1 s"])
-    assert strip(downtimes(about, rounds)[0]).outages == [(0, BOUND_AT / 2)]
+    assert strip(downtimes_worst_first(about, rounds)[0]).outages == [(0, BOUND_AT / 2)]
 
 
 @pytest.mark.parametrize("about", [[], [judged("bystanders-keep-writing", worst=0)]])
@@ -112,7 +112,7 @@ def test_a_longer_round_that_did_not_count_keeps_its_figure():
 
 def test_the_bar_shows_which_share_of_the_bound_was_used():
     def drawn(*spans):
-        return strip(downtimes([judged("postgresql-writes-back")], [round_without_writes(*spans)])[0])
+        return strip(downtimes_worst_first([judged("postgresql-writes-back")], [round_without_writes(*spans)])[0])
 
     assert (drawn((0, 6)).outages, drawn((0, 6)).bound.at) == ([(0, BOUND_AT / 2)], BOUND_AT)
     for end, crosses in ((39, False), (41, True)):
@@ -125,7 +125,7 @@ def test_the_bar_shows_which_share_of_the_bound_was_used():
 
 
 def test_a_later_interruption_keeps_its_time():
-    [downtime] = downtimes([judged("postgresql-writes-back")], [round_without_writes((0, 4), (26, 43))])
+    [downtime] = downtimes_worst_first([judged("postgresql-writes-back")], [round_without_writes((0, 4), (26, 43))])
     later = explained(downtime)[1][-1]
     assert (later.start_ms, later.end_ms) == pytest.approx((26_000, 43_000), abs=100)
 
@@ -136,7 +136,9 @@ def test_failed_writes_are_counted_over_all_rounds():
 
 
 def test_a_kept_row_says_why_a_failed_login_does_not_count():
-    one = replace(round_without_writes(), logins=Logins(9, [], [Operation("login", "read", "1", T0, T0, T0, "fail")]))
+    one = replace(
+        round_without_writes(), logins=LoginCounts(9, [], [Operation("login", "read", "1", T0, T0, T0, "fail")])
+    )
     found = logins([judged("no-login-fails-without-vault", worst=0)], [one])
     assert found.remarks == ["1 of 9 logins failed in flight, as the fault hit"]
 
@@ -285,6 +287,6 @@ def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
 @pytest.mark.parametrize("word", ["fail", "unknown", "not timed"])
 def test_no_cell_is_better_than_a_promise_that_it_rests_on(word):
     rounds = [round_without_writes((0, 0.5))]
-    timed = [each for each in PROMISES.values() if each.checker in TIMED]
+    timed = [each for each in PROMISES.values() if each.checker in OUTAGE_CHECKERS]
     for promise in (each for each in timed if covers_a_writer(each.arguments.get("paths", ()))):
         assert writes([judged(promise.id, word, 500)], rounds).verdict == word, promise.id

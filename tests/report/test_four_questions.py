@@ -8,10 +8,10 @@ import pytest
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.publish.outputs import print_table, publish
-from chaosblink.recording import traits, verdicts
+from chaosblink.recording import traits, verdict_files
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import Run
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, SUITES, StoredFact, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, NOT_RUN, PASS, StoredFact, Verdict
 from chaosblink.report.diagnosis.broken import Broken
 from chaosblink.report.overview import coverage, summary, view
 from tests.support.recordings.red_run import FAULT
@@ -22,7 +22,7 @@ SKIPPED = StoredFact(what="does_not_apply", text="")
 
 
 def a_test(name, word, *facts, why=""):
-    return replace(Verdict.without_figures(SUITES, name, name, word, why), component="vault", facts=[*facts])
+    return replace(Verdict.without_figures(CONFORMANCE_LABEL, name, name, word, why), component="vault", facts=[*facts])
 
 
 @pytest.fixture(scope="module")
@@ -35,7 +35,7 @@ def run(tmp_path_factory):
         a_test("An earlier release", NOT_RUN, why="vault does not use TLS here: tls.everywhere is off"),
         a_test("Pods spread", NOT_RUN, SKIPPED),
     ]
-    verdicts.write(folder / CONFORMANCE, tests)
+    verdict_files.write(folder / CONFORMANCE, tests)
     publish(folder)
     return folder
 
@@ -95,7 +95,7 @@ def test_a_row_counts_the_promises_that_have_its_own_verdict():
 def a_round(*faults):
     """Return a round in which these faults, each with its selector, took effect."""
     data = [{"event": "bitten", "fault": fault, "selector": selector} for fault, selector in faults]
-    events = traits.filled_in(Event(at, "fault", each) for at, each in enumerate(data))
+    events = traits.add_missing_traits(Event(at, "fault", each) for at, each in enumerate(data))
     return Round("any", 1, Path(), {"component": "vault"}, events=events)
 
 

@@ -18,13 +18,13 @@ from typing import Any
 
 import pytest
 
-from chaosblink.judgement import kinds
+from chaosblink.judgement import experiment_selection
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import mirror, publish, render
 from chaosblink.publish.snapshots import snapshot_of
-from chaosblink.recording import verdicts
+from chaosblink.recording import verdict_files
 from chaosblink.recording.files import CONFORMANCE
-from chaosblink.recording.verdicts import PASS, SUITES, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, PASS, Verdict
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report.overview.first_page import FAULTS
 from chaosblink.report.overview.summary import read
@@ -173,8 +173,8 @@ def default_run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A green run of the default experiments, with as many tests as BlinkChamber has. One has a very long name."""
     folder = build(tmp_path_factory.mktemp("default"), rounds=2)
     names = [LONG, *(f"Server {number} answers" for number in range(700))]
-    tests = [Verdict.without_figures(SUITES, name, name, PASS, "") for name in names]
-    verdicts.write(folder / CONFORMANCE, (replace(each, component=f"{len(each.promise) % 9}") for each in tests))
+    tests = [Verdict.without_figures(CONFORMANCE_LABEL, name, name, PASS, "") for name in names]
+    verdict_files.write(folder / CONFORMANCE, (replace(each, component=f"{len(each.promise) % 9}") for each in tests))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("chaosblink.publish.outputs.write_page", _with_six_faults)
         publish(folder)
@@ -228,7 +228,8 @@ def test_the_signed_decision_on_a_long_red_run_fits_on_the_first_sheet(
     """With a baseline, a signature, and a broken fault for every experiment that exists."""
     summary = read(run)
     faults = [
-        replace(summary.faults[0], title=title(file.stem)) for file in kinds.files_in(EXPERIMENTS_FOLDER).values()
+        replace(summary.faults[0], title=title(file.stem))
+        for file in experiment_selection.experiment_files(EXPERIMENTS_FOLDER).values()
     ]
     monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: replace(summary, faults=faults))
     waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * 8

@@ -21,7 +21,7 @@ from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import promises, verdicts
 from chaosblink.judgement.deciding import known
-from chaosblink.judgement.deciding.ceilings import compare
+from chaosblink.judgement.deciding.ceilings import compare_with_ceiling
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
@@ -121,6 +121,7 @@ def ran(tmp_path, monkeypatch, key):
     cache = jinja2.FileSystemBytecodeCache(key.parent)
     monkeypatch.setattr(jinja2, "Environment", partial(jinja2.Environment, bytecode_cache=cache))
     monkeypatch.setattr(verdicts, "judge_experiment", judged)
+    monkeypatch.setattr("chaosblink.judgement.experiment_verdicts.judge_experiment", judged)
     monkeypatch.setattr(run.run_rates.default_load, "choose_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(run, "rollback", lambda _: [])
     monkeypatch.setattr(promises, "load", lambda *_: [*PROMISES])  # reading all of them takes long
@@ -241,7 +242,7 @@ def test_an_excused_failure_keeps_its_reason(ran):
 
 def test_a_run_that_is_killed_after_its_last_round_fails(ran):
     ran(CASES["kept"])
-    with circumstances.under_way(Path("run")):
+    with circumstances.failed_until_finished(Path("run")):
         assert decide(Path("run")).code == 1
 
 
@@ -276,7 +277,7 @@ def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
 def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     [entry] = known.read(listed(TIME, ceiling="7s").known)
     failed = a_verdict({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
-    assert said in outcome_words.excess(compare(failed, entry.ceiling))
+    assert said in outcome_words.excess(compare_with_ceiling(failed, entry.ceiling))
 
 
 @pytest.mark.parametrize("name", ["not timed", "too small"])

@@ -13,7 +13,7 @@ from chaosblink.history import MACHINE_EVENT, Event, append_records, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.promises import of_run
+from chaosblink.judgement.run_promises import promises_in_force
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.publish.signing import check_waivers
@@ -82,7 +82,7 @@ def test_an_earlier_release_s_figures_are_inconclusive_too(late: Path) -> None:
     assert "The verdict was INCONCLUSIVE for the baseline, and is INCONCLUSIVE for this run." in lines(
         compare(old, now)
     )
-    assert replace(trend.entry(now), verdict="").word == "INCONCLUSIVE"
+    assert replace(trend.entry_of(now), verdict="").word == "INCONCLUSIVE"
 
 
 def test_signing_it_takes_a_waiver(late: Path) -> None:
@@ -105,7 +105,7 @@ def test_the_first_page_and_the_promise_say_why_a_round_was_repeated() -> None:
 
 @pytest.mark.parametrize("checker", ["outage", "redundancy"])
 def test_the_advice_always_warns_that_a_delay_may_be_real(late: Path, checker: str) -> None:
-    promise = next(each.id for each in of_run(late) if each.checker == checker)
+    promise = next(each.id for each in promises_in_force(late) if each.checker == checker)
     said = conditions.advice(
         read_run(late), [a_verdict({"experiment": "kill", "promise": promise, "verdict": "not timed"})]
     )

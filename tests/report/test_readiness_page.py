@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.recording.chart_results import START, ChartResult, Edit, FixPlace, Problem
+from chaosblink.recording.chart_results import WILL_IT_START, ChartResult, Edit, FixPlace, Problem
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, PASS, TAKEOVER, RuleResult
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.report.clusters import Clusters
@@ -49,7 +49,7 @@ def test_the_worst_cluster_and_its_broken_rule_come_first(tmp_path: Path) -> Non
 def with_long_texts() -> dict[str, list[ConformanceReport]]:
     problem = Problem(LONG, LONG, (FixPlace(Edit.CHANGE, LONG, 1, LONG),))
     problems = problem, replace(problem, fix="another")
-    fails = ChartResult(LONG, "db", START, LONG, FAIL, LONG, LONG, LONG, LONG, snippet=LONG, problems=problems)
+    fails = ChartResult(LONG, "db", WILL_IT_START, LONG, FAIL, LONG, LONG, LONG, LONG, snippet=LONG, problems=problems)
     results: list[RuleResult] = [
         fails,
         replace(fails, status=NOT_CHECKED),

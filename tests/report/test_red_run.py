@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.judgement.checkers.facts import Errors, Fact, What
+from chaosblink.judgement.checkers.facts import ErrorGroup, Fact, What
 from chaosblink.recording.verdicts import StoredFact
 from chaosblink.report.cells import Cell, with_loss
 from chaosblink.report.console import RunBar
@@ -62,7 +62,11 @@ def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headlin
     ("fact", "exact", "plain"),
     [
         (
-            Fact(What.FAILED_TO_THE_END, ["login"], errors=[Errors(4, "password:deadline"), Errors(1, "token:503")]),
+            Fact(
+                What.FAILED_TO_THE_END,
+                ["login"],
+                errors=[ErrorGroup(4, "password:deadline"), ErrorGroup(1, "token:503")],
+            ),
             "login failed to the end: 4 x password:deadline, 1 x token:503",
             "login failed to the end: 4 timed out at the password step, 1 got HTTP 503 at the token step",
         ),
@@ -87,7 +91,7 @@ def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headlin
             "a: 1 stored twice",
         ),
         (
-            Fact(What.FAILED_TO_THE_END, ["http-shop/read"], errors=[Errors(2, "timeout", "{ms} timeout: 500 ms")]),
+            Fact(What.FAILED_TO_THE_END, ["http-shop/read"], errors=[ErrorGroup(2, "timeout", "{ms} timeout: 500 ms")]),
             'http-shop/read failed to the end: 2 x "{ms} timeout: 500 ms"',
             'shop failed to the end: 2 failed with "{ms} timeout: 500 ms"',
         ),

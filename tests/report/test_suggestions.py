@@ -8,12 +8,12 @@ import pytest
 import yaml
 
 from chaosblink.history import FinalRead
-from chaosblink.judgement import promises
+from chaosblink.judgement import run_promises
 from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.verdicts import judge_experiment
+from chaosblink.judgement.experiment_verdicts import judge_experiment
 from chaosblink.recording import circumstances
-from chaosblink.recording.files import ADDED
+from chaosblink.recording.files import OPTIONAL_RECORDINGS
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.waivers import KnownFailure
 from chaosblink.report import outcome_words
@@ -47,16 +47,18 @@ def away(seconds):
 
 
 def outcome(folder, about, one, experiment=EXPERIMENT):
-    promises.store(folder, about)
+    run_promises.store_promises(folder, about)
     rounds = RunExperiment(experiment, [replace(one, folder=folder)])
-    return decide(folder, judge_experiment(Run(folder, {"records": ADDED}), rounds, about))
+    return decide(folder, judge_experiment(Run(folder, {"records": OPTIONAL_RECORDINGS}), rounds, about))
 
 
 def described(folder, experiment, one, pasted=()):
     folder.mkdir()
     promised(folder, "\n".join([SHOP, *pasted]), experiment, copies=1)
     (folder / "experiment.json").write_text(json.dumps({"tags": ["default"] if experiment == KILL else []}))
-    return outcome(folder, [each for each in promises.of_run(folder) if "-los" in each.id], one, experiment)
+    return outcome(
+        folder, [each for each in run_promises.promises_in_force(folder) if "-los" in each.id], one, experiment
+    )
 
 
 @pytest.mark.parametrize(
@@ -88,7 +90,7 @@ def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):
 def test_an_offered_ceiling_measures_the_harm(tmp_path, promise, make, first, similar, worse):
     [found] = suggestions(outcome(tmp_path, [promise], make(*first)))
     (file := tmp_path / "known.yaml").write_text("\n".join(found.lines))
-    with circumstances.changed(tmp_path) as stored:
+    with circumstances.editing(tmp_path) as stored:
         stored.known = known.read(str(file))
     codes = [outcome(tmp_path, [promise], make(*each)).code for each in (first, similar, *worse)]
     assert codes == [0, 0, *(1 for _ in worse)]
@@ -110,7 +112,7 @@ def test_a_suggestion_names_what_it_does_not_cover(tmp_path):
 
 
 def test_a_count_of_slow_clients_still_passes_with_a_warning(tmp_path):
-    with circumstances.changed(tmp_path) as stored:
+    with circumstances.editing(tmp_path) as stored:
         stored.known = [KnownFailure(NORMAL.id, date.max, "old", ceiling=1)]
     found = outcome(tmp_path, [NORMAL], slow_logins(4900))
     assert (found.code, "Use a time as the ceiling" in outcome_words.warnings(found)[0]) == (0, True)

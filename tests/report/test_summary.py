@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.promises import load
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording.recorded_run import read_run
@@ -66,8 +66,8 @@ def test_late_logins_break_a_shared_promise_but_leave_the_writes_their_own_time(
 
 
 def test_a_time_beyond_its_bound_never_looks_like_the_bound() -> None:
-    assert seconds(12_000) == "12 s"
-    assert seconds(12_001) == "12.1 s"
+    assert format_duration(12_000) == "12 s"
+    assert format_duration(12_001) == "12.1 s"
 
 
 def test_a_loss_that_is_promised_to_be_short_says_how_short() -> None:

@@ -123,7 +123,7 @@ def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path)
     (tmp_path / "first").mkdir()
     (tmp_path / "first/run.json").write_text(json.dumps(first.facts()))
     unused: Any = None
-    assert run_rates.choose(unused, reruns.second(tmp_path / "first"), print, Options(), False) == first
+    assert run_rates.choose(unused, reruns.second_run_folder(tmp_path / "first"), print, Options(), False) == first
 
 
 def own_path(folder: Path, **settings: str) -> tuple[Spec, PathSpec]:

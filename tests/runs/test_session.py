@@ -23,7 +23,7 @@ from chaosblink.publish.outputs import publish
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.runs import false_start, run
 
-DUE = attempts.due
+DUE = attempts.rounds_to_repeat
 CHOSEN = [experiment.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
 
 
@@ -56,7 +56,7 @@ def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     monkeypatch.setattr(run, "run_rounds", made)
     monkeypatch.setattr(run.run_rates.default_load, "choose_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(suites, "users_test_files", list)  # a test that runs beside this one writes a suite
-    monkeypatch.setattr(attempts, "due", lambda *_: {})
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda *_: {})
     return made
 
 
@@ -99,7 +99,7 @@ def test_a_report_written_during_the_run_is_replaced(
 def test_a_disturbed_round_is_run_again_at_most_twice(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([2], attempts.Cause.LATE_CLIENTS))
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda *_: dict.fromkeys([2], attempts.RepeatCause.LATE_CLIENTS))
     session.recording("edge-kill")
     assert rounds.done == [("edge-kill", number) for number in (1, 2, 3, 4)]
     repeats = [json.loads((session.folder / f"edge-kill/round-0{n}/round.json").read_text())["repeats"] for n in (3, 4)]
@@ -107,7 +107,7 @@ def test_a_disturbed_round_is_run_again_at_most_twice(
 
 
 def test_the_repeat_of_a_chosen_round_gets_a_later_number(session, rounds, monkeypatch):
-    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([2], attempts.Cause.LATE_CLIENTS))
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda *_: dict.fromkeys([2], attempts.RepeatCause.LATE_CLIENTS))
     session._plan = [each for each in session._plan if each.round == 2]
     session.recording("edge-kill")
     assert rounds.done == [("edge-kill", number) for number in (2, 3, 4)]
@@ -118,20 +118,27 @@ def test_the_options_decide_which_rounds_are_due(
     session: run.Session, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, option: str
 ) -> None:
     asked = []
-    monkeypatch.setattr(attempts, "due", lambda _, *options: asked.append(options) or {})
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda _, *options: asked.append(options) or {})
     options = replace(Options(rounds=1, seed=5), **{option: True})
     run.Session(session._target, CHOSEN, options, print, tmp_path / option).recording("edge-kill")
     assert asked == [(option == "strict", option == "slow_machine")]
 
 
-@pytest.mark.parametrize("cause", attempts.Cause)
+@pytest.mark.parametrize("cause", attempts.RepeatCause)
 def test_only_the_repeat_of_an_untimed_round_may_replace_its_times(
-    session: run.Session, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], cause: attempts.Cause
+    session: run.Session,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    cause: attempts.RepeatCause,
 ) -> None:
-    monkeypatch.setattr(attempts, "due", lambda checked, *_: {1: cause} if len(checked) == 2 else {})
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda checked, *_: {1: cause} if len(checked) == 2 else {})
     session.recording("edge-kill")
     [recorded] = read_run(session.folder, only="edge-kill").experiments
-    assert [each.settings["retimes"] for each in recorded.rounds] == [False, False, cause is attempts.Cause.UNTIMED]
+    assert [each.settings["retimes"] for each in recorded.rounds] == [
+        False,
+        False,
+        cause is attempts.RepeatCause.UNTIMED,
+    ]
     assert f"round 1 is repeated, because {cause}" in capsys.readouterr().out
 
 
@@ -139,7 +146,7 @@ def test_only_the_repeat_of_an_untimed_round_may_replace_its_times(
 def test_a_storm_and_a_round_with_a_tests_block_are_not_repeated(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    monkeypatch.setattr(attempts, "due", lambda *_: {1: attempts.Cause.UNTIMED})
+    monkeypatch.setattr(attempts, "rounds_to_repeat", lambda *_: {1: attempts.RepeatCause.UNTIMED})
     if kind == "storm":
         monkeypatch.setattr(experiment.Experiment, "storm_s", 60)
     else:
@@ -160,7 +167,7 @@ def test_after_our_own_trouble_new_clients_go_on_and_the_round_is_repeated_at_mo
                 raise run.RecordingDamaged("it died")
 
     monkeypatch.setattr(run, "run_rounds", troubled)
-    monkeypatch.setattr(attempts, "due", DUE)
+    monkeypatch.setattr(attempts, "rounds_to_repeat", DUE)
     session._options = replace(session._options, slow_machine=True)  # which prevents only the repeats for times
     judged = session.recording("edge-kill").verdicts
     assert [number for _, number in rounds.done] == [*range(1, run_in_all + 1)]
@@ -216,11 +223,11 @@ def test_only_an_error_before_the_fault_on_a_saturated_machine_is_a_false_start(
 def test_a_repeat_that_cannot_begin_counts_for_nothing(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def disturbed(*_: Any) -> dict[int, attempts.Cause]:
+    def disturbed(*_: Any) -> dict[int, attempts.RepeatCause]:
         rounds.refused = "no steady state"
-        return {1: attempts.Cause.LATE_CLIENTS}
+        return {1: attempts.RepeatCause.LATE_CLIENTS}
 
-    monkeypatch.setattr(attempts, "due", disturbed)
+    monkeypatch.setattr(attempts, "rounds_to_repeat", disturbed)
     judged = session.recording("edge-kill").verdicts
     assert not [each.why for each in judged if "no steady state" in each.why]
     assert (session.folder / "edge-kill/without-fault-03/round.json").exists()
@@ -230,7 +237,9 @@ def test_a_repeat_that_cannot_begin_counts_for_nothing(
 def test_an_interrupted_repeat_is_kept_but_not_judged(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, interrupted: int, judged: list[int]
 ) -> None:
-    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([1, 2], attempts.Cause.LATE_CLIENTS))
+    monkeypatch.setattr(
+        attempts, "rounds_to_repeat", lambda *_: dict.fromkeys([1, 2], attempts.RepeatCause.LATE_CLIENTS)
+    )
     rounds.interrupted_in = interrupted
     with pytest.raises(KeyboardInterrupt):
         session.recording("edge-kill")

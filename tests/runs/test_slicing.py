@@ -9,7 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from chaosblink.history import FinalRead, Operation, append_records
-from chaosblink.recording.files import APPLICATIONS
+from chaosblink.recording.files import STOCK_WRITES
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.round_slicing import RoundSpan, copy_into_rounds
 from tests.support.fake_target import fake_target
@@ -56,7 +56,7 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
     monkeypatch.setattr("chaosblink.clients.stores.names_on_platform", lambda _: [])
     clients = BackgroundClients(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
     clients.spec = make_dataclass("Spec", ["paths", "instances"])([], [])
-    (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)
+    (file := tmp_path / "kill/streams-1" / STOCK_WRITES).parent.mkdir(parents=True)
 
     def write(name):
         stored.append(name)

@@ -65,7 +65,7 @@ def test_verify_reports_a_change(runs, name, change, said):
 
 def test_another_key_cannot_sign_in_the_signers_name(runs, keys):
     run = runs / "signed"
-    statement = signature.verified(run)
+    statement = signature.verified_statement(run)
     (run / SIGNATURE).unlink()
     with pytest.raises(signature.NotVerified, match="the key that it names"):
         signature.sign(run, statement, keys / "other")
@@ -136,7 +136,7 @@ def test_waivers_are_text_on_the_page_and_expire(runs, keys):
     assert all(text in page.text for text in ("BROKEN", "Waived until 2999-01-01: “Vault accepts writes", MARKUP))
     assert not page.count("script")
     assert "with the exceptions noted" in call(0, "verify", run)
-    statement = signature.verified(run)
+    statement = signature.verified_statement(run)
     statement.decision.waivers[0] = replace(statement.decision.waivers[0], until=date(2020, 1, 1))
     (run / SIGNATURE).unlink()
     signature.sign(run, statement, keys / "own")
@@ -162,7 +162,7 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
     (run / ".DS_Store").touch()
     for said in (call(0, "sign", run, "--key", keys / "own", "--verbose"), call(0, "verify", run, "--verbose")):
         assert all(text in said for text in (f"rests on: {EXPERIMENT};", "not run: redis-master-kill/", "no Redis"))
-    statement = signature.verified(run)
+    statement = signature.verified_statement(run)
     assert "redis-master-kill/redis-writes-back" in statement.decision.scope.not_run["there is no Redis"]
     assert ".DS_Store" not in statement.files
     assert "Not run: redis-master-kill/" in read(run / "index.html").text
@@ -316,8 +316,8 @@ def test_two_sound_runs_are_equal_and_need_no_waiver(runs, keys):
 
 
 def test_a_replaced_comparison_stays_on_the_page(runs):
-    worse = circumstances.RunFailure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
-    circumstances.fail(runs / "later", worse)
+    worse = circumstances.RunFailure(circumstances.NOT_WORSE_ID, "Nothing is worse", "1 promise worse", verdict="fail")
+    circumstances.add_failure(runs / "later", worse)
     said = call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds")
     assert "baseline failed. 1 promise worse" in said
 
@@ -335,7 +335,7 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
     assert f"would still fail the check {refused_but_stored}." in read(run / "index.html").text
     by_hand = f"- {{promise: {refused_but_stored}, until: 2999-01-31, reason: Accepted}}"
     (runs / "known.yaml").write_text("\n".join([*offered, by_hand]))
-    with circumstances.changed(run) as stored:
+    with circumstances.editing(run) as stored:
         stored.known = known.read(str(runs / "known.yaml"))
     assert highest_load.step_of(run, 10, "").verdict == "pass"
     said = call(0, "sign", run, "--key", keys / "own")
@@ -371,7 +371,7 @@ def test_junit_names_the_identity_server(runs):
 
 def test_verify_names_the_identity_server_of_an_earlier_signature(runs, keys):
     run = runs / "signed"
-    statement = signature.verified(run)
+    statement = signature.verified_statement(run)
     decision = replace(statement.decision, scope=replace(statement.decision.scope, tested=[]))
     for name in (STATEMENT, SIGNATURE):
         (run / name).unlink()

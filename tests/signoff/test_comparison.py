@@ -43,7 +43,9 @@ def test_the_approximation_is_close_to_the_exact_test(monkeypatch):
 
 
 def test_holm_never_ranks_a_greater_p_first():
-    assert rank_test.holm({"a": 0.04, "b": 0.01, "c": 0.03}) == pytest.approx({"a": 0.06, "b": 0.03, "c": 0.06})
+    assert rank_test.holm_correction({"a": 0.04, "b": 0.01, "c": 0.03}) == pytest.approx(
+        {"a": 0.06, "b": 0.03, "c": 0.06}
+    )
 
 
 @pytest.mark.parametrize(("figures", "needed"), [(1, 3), (3, 4), (4, 5), (12, 5), (13, 6), (46, 6)])
@@ -170,26 +172,26 @@ def test_a_tuned_platform_is_compared_and_its_differences_are_named():
     compared = compare(old, new)
     assert compared.of("worse")
     assert compared.differences() == [("version of redis", "7", "8"), ("value redis.env.DOWN_AFTER", "2000", "3000")]
-    assert trend.entry(new).changed_since(trend.entry(old)) == ["redis 8", "values of redis"]
+    assert trend.entry_of(new).changed_since(trend.entry_of(old)) == ["redis 8", "values of redis"]
 
 
 def test_the_certificates_of_a_new_cluster_are_no_change():
     old, new = (replace(run(SOUND), values={"tls.caBundle": ca, "tls.caChecksum": ca}) for ca in "ab")
     assert compare(old, new).differences() == []
-    assert trend.entry(new).changed_since(trend.entry(old)) == []
+    assert trend.entry_of(new).changed_since(trend.entry_of(old)) == []
 
 
 def test_concatenated_histories_give_the_last_thirty_runs_once_and_in_order(tmp_path):
-    runs = [trend.entry(run(SOUND, minute=minute)) for minute in range(40)]
+    runs = [trend.entry_of(run(SOUND, minute=minute)) for minute in range(40)]
     trend.write(tmp_path / "a", [*runs[1::2], replace(runs[20], target="kubernetes")])
     for each in runs[::2] + runs[20:24]:
         trend.append(tmp_path / "b", each)
     (tmp_path / "both").write_bytes((tmp_path / "a").read_bytes() + (tmp_path / "b").read_bytes())
-    assert trend.until(runs[35], trend.read(tmp_path / "both")) == runs[6:36]
+    assert trend.latest_up_to(runs[35], trend.read(tmp_path / "both")) == runs[6:36]
 
 
 def test_histories_that_an_editor_saved_can_be_concatenated(tmp_path):
-    runs, file = [trend.entry(run(SOUND, minute=minute)) for minute in range(3)], tmp_path / "a"
+    runs, file = [trend.entry_of(run(SOUND, minute=minute)) for minute in range(3)], tmp_path / "a"
     trend.write(file, runs[:2])
     file.write_bytes(b"".join(codecs.BOM_UTF8 + line for line in file.read_bytes().splitlines()))
     trend.append(file, runs[2])
@@ -197,10 +199,10 @@ def test_histories_that_an_editor_saved_can_be_concatenated(tmp_path):
 
 
 def test_a_long_history_is_not_held_in_memory(tmp_path):
-    one, file = replace(trend.entry(run(SOUND)), name="x" * 10_000), tmp_path / "a"
+    one, file = replace(trend.entry_of(run(SOUND)), name="x" * 10_000), tmp_path / "a"
     trend.write(file, (replace(one, seed=f"0{number}") for number in range(300)))
     tracemalloc.start()
-    assert len(trend.until(one, trend.read(file))) == trend.SHOWN
+    assert len(trend.latest_up_to(one, trend.read(file))) == trend.MAX_RUNS
     trend.append(file, one)
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
@@ -226,7 +228,7 @@ def test_a_foreign_line_is_refused(tmp_path, line, said):
 
 def test_a_chart_shows_bound_worst_rounds_failures_and_changes():
     runs = [run([0]), run([100, None], verdict="fail"), replace(run([100, 3000]), versions={"redis": "8"})]
-    view = trend_view(runs[-1], [*map(trend.entry, runs)])
+    view = trend_view(runs[-1], [*map(trend.entry_of, runs)])
     [chart] = view["charts"]["A kill"]
     assert (chart["limit"], chart["line"], view["marks"]) == ("M0 5.0h240", "5.0,51.0 235.0,28.0", "M235.0 0v56")
     assert chart["crosses"].startswith("M120.0 5m")

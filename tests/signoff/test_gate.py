@@ -7,7 +7,8 @@ import pytest
 from chaosblink.recording.snapshot import Experiment, Figure
 from chaosblink.report.comparison_view import lines
 from chaosblink.signoff import gate
-from chaosblink.signoff.comparison import WORSE, compare
+from chaosblink.signoff.comparison import compare
+from chaosblink.signoff.figure_change import WORSE
 from tests.support.signoff.figures import SLOW, SOUND, run
 
 
@@ -83,18 +84,18 @@ def test_a_rule_that_held_must_still_hold(old, new, why):
     ],
 )
 def test_a_gate_names_why_it_could_miss_a_regression(old, new, options, obstacle):
-    found = gate.compared(old, new, **{"known": [], "timed": True} | options).obstacle
+    found = gate.compare_strictly(old, new, **{"known": [], "timed": True} | options).obstacle
     assert (obstacle in found, bool(found)) == (True, bool(obstacle))
 
 
 def test_a_known_failure_may_not_get_worse():
-    assert gate.compared(run(SOUND), run(SLOW), ["kill/0"], timed=False).of(WORSE)
+    assert gate.compare_strictly(run(SOUND), run(SLOW), ["kill/0"], timed=False).of(WORSE)
 
 
 def test_a_drift_must_be_large_and_show_in_two_runs():
     def drifted(last, new):
         nights = (run([factor * ms for ms in SOUND]) for factor in (1, last, new))
-        return [each.key for each in gate.drift(*nights).changes]
+        return [each.key for each in gate.find_drift(*nights).changes]
 
     assert (drifted(1.23, 1.29), drifted(1.15, 1.22), drifted(1, 1.6)) == (["kill/0"], [], [])
 

@@ -40,7 +40,7 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
     assert night("12") == (1, "11")
     call(0, "sign", tmp_path / "12", "--key", keys / "own", "--waive", "nothing-is-worse", "2999-01-01", "On purpose")
     assert night("13") == (2, "11")  # the rule is accepted, but one round cannot rule out a slowdown
-    monkeypatch.setattr(comparison, "can_tell", lambda *_: True)
+    monkeypatch.setattr(comparison, "has_enough_rounds", lambda *_: True)
     shutil.rmtree(tmp_path / "13")
     assert night("13") == (0, "13")
     monkeypatch.undo()

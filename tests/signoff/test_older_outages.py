@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.judgement.checkers import outage
+from chaosblink.judgement.checkers import client_outage
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import snapshot
 from chaosblink.recording.files import FIGURES, VERDICTS
-from chaosblink.recording.round_rules import CURRENT
+from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.recording.snapshot import WITH_HELD
 from chaosblink.report.comparison_answer import answer
 from chaosblink.report.trend_view import trend_view
@@ -32,10 +32,10 @@ def test_a_run_is_measured_again_as_its_older_baseline_was(tmp_path, monkeypatch
     edit(round_file, lambda facts: facts.update(rules=[0, 7]))
     (new / VERDICTS).unlink(missing_ok=True)
     older = replace(snapshot_of(new), wall="2020-01-01T00:00:00+00:00")
-    edit(round_file, lambda facts: facts.update(rules=CURRENT))
+    edit(round_file, lambda facts: facts.update(rules=CURRENT_RELEASE))
     # As if requests had been held for 2 s before the first of them failed.
-    usual = outage.Outage.ms.fget
-    monkeypatch.setattr(outage.Outage, "ms", property(lambda self: usual(self) and usual(self) + 2000))
+    usual = client_outage.Outage.ms.fget
+    monkeypatch.setattr(client_outage.Outage, "ms", property(lambda self: usual(self) and usual(self) + 2000))
     [before], [now] = older.figures[WRITES].rounds, snapshot_of(new).figures[WRITES].rounds
     assert now > before + 1500
 
@@ -64,14 +64,14 @@ def test_a_change_between_two_rules_is_not_comparable(new):
 
 def test_the_search_for_a_drift_starts_anew():
     first, later = run(SOUND), with_held(run([1.5 * ms for ms in SOUND]))
-    assert not gate.drift(first, later, later).changes
-    assert gate.drift(with_held(first), later, later).changes
+    assert not gate.find_drift(first, later, later).changes
+    assert gate.find_drift(with_held(first), later, later).changes
     assert gate.with_new_figures(first, later).figures == later.figures
 
 
 def test_a_trend_charts_only_the_outages_of_one_rule():
     runs = [run(SOUND), with_held(run(SLOW, minute=1)), with_held(run(SLOW, minute=2))]
-    view = trend_view(runs[-1], [*map(trend.entry, runs)])
+    view = trend_view(runs[-1], [*map(trend.entry_of, runs)])
     [chart] = view["charts"]["A kill"]
     assert (chart["values"], view["omits_outages"]) == ("5,650; 5,650", True)
     assert view["runs"][1][-1] == "outages now include held requests"

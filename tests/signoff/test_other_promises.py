@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from chaosblink.judgement import promises
+from chaosblink.judgement import promises, run_promises
 from chaosblink.recording.files import PROMISES
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call  # noqa: F401
 from tests.support.signoff.runs import keys as keys
@@ -29,7 +29,7 @@ def test_other_promises_hide_no_wrong_data(runs):
 def test_other_promises_spare_no_waiver(runs, keys):
     run = runs / "later"
     looser = only(run, "vault-writes-back")
-    promises.store(run, [replace(each, bound=1) for each in promises.load(looser)])
+    run_promises.store_promises(run, [replace(each, bound=1) for each in promises.load(looser)])
     assert "Judged by other promises" in call(0, "report", run, "--promises", looser)
     assert "vault-writes-back (broken)" in call(0, "combine", run, "--into", runs / "all")
     overruled = json.loads((run / "verdicts-overruled.json").read_text())

@@ -296,11 +296,11 @@ def test_a_signature_that_does_not_match_has_a_cause(name, change, cause):
 
 
 def test_a_history_that_git_could_not_merge_has_the_runs_of_both_machines():
-    here = trend.entry(replace(RUN, machine={"cores": "2", "memory_gib": "15.6"}))
-    there = trend.entry(replace(RUN, seed="2", machine={"cores": "8", "memory_gib": "15.7"}))
+    here = trend.entry_of(replace(RUN, machine={"cores": "2", "memory_gib": "15.6"}))
+    there = trend.entry_of(replace(RUN, seed="2", machine={"cores": "8", "memory_gib": "15.7"}))
     trend.write(file := Path("history"), [here, there])
     ours, theirs = file.read_text().splitlines()
     file.write_text("\r\n".join(["<<<<<<< HEAD", ours, "||||||| base", "=======", theirs, ">>>>>>> nightly"]))
     assert list(trend.read(file)) == [here, there]
     assert there.changed_since(here) == ["another machine (cores 8, memory_gib 16)"]
-    assert there.changed_since(trend.entry(RUN)) == []
+    assert there.changed_since(trend.entry_of(RUN)) == []

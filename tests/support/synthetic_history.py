@@ -69,7 +69,7 @@ def a_round(
         Path("round-01"),
         facts | settings,
         operations,
-        traits.filled_in(ordered),
+        traits.add_missing_traits(ordered),
         list(reads),
         load=load,
         rules=RoundRules.of(settings),

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.history import Event, FinalRead, Operation, Transfer, append_records
-from chaosblink.recording.files import APPLICATIONS, METRICS, SESSIONS, TRANSFERS
+from chaosblink.recording.files import METRICS, SESSIONS, STOCK_WRITES, TRANSFERS
 from tests.support.synthetic_breakage import BREAKAGES, Recording, break_folder
 from tests.support.synthetic_scenarios import (
     INSTANCES,
@@ -102,7 +102,7 @@ def write(folder: Path, recording: Recording, spoil: str | None = None) -> Path:
     append_records(target / "history.jsonl", recording.operations)
     append_records(target / "timeline.jsonl", sorted(recording.events, key=lambda event: event.at))
     append_records(target / "final_reads.jsonl", recording.reads)
-    append_records(target / APPLICATIONS, recording.applications)
+    append_records(target / STOCK_WRITES, recording.applications)
     append_records(target / SESSIONS, recording.sessions)
     append_records(target / METRICS, metrics(recording))
     append_records(target / TRANSFERS, transfers(recording))
@@ -330,7 +330,7 @@ def _write_run(folder: Path, seed: int, rounds: int) -> None:
         "target": "local",
         "seed": seed,
         "commit": "0123456789abcdef",
-        "records": [APPLICATIONS, SESSIONS, METRICS, TRANSFERS],
+        "records": [STOCK_WRITES, SESSIONS, METRICS, TRANSFERS],
         "options": {"rounds": rounds, "target": "local"},
         "machine": {"cores": 2, "memory_gib": 8, "kernel": "6.1.0", "python": "3.11.2"},
         "versions": {"vault": "OpenBao 2.7.2", "postgresql": "15.8", "redis": "7.0.15", "haproxy": "2.6.12"},

@@ -16,7 +16,7 @@ import yaml
 from chaosblink import faults
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject_planned
-from chaosblink.judgement import promises, verdicts
+from chaosblink.judgement import experiment_verdicts, run_promises
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.recording.recorded_run import read_run
@@ -114,7 +114,9 @@ def one_round(file, experiment, *options):
     assert "report: " in done.stdout, done.stdout + done.stderr
     folder = Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).parent
     recorded = read_run(folder)
-    judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promises.of_run(folder))
+    judged = experiment_verdicts.judge_experiment(
+        recorded, recorded.experiments[0], run_promises.promises_in_force(folder)
+    )
     return done, folder, {each.promise: each.verdict for each in judged}
 
 

@@ -6,8 +6,9 @@ from typing import Any
 
 import msgspec
 
-from chaosblink.judgement.verdicts import terms_of
-from chaosblink.recording.verdicts import Verdict, from_json
+from chaosblink.judgement.experiment_verdicts import terms_of
+from chaosblink.recording.verdict_files import from_json
+from chaosblink.recording.verdicts import Verdict
 
 _BLANK = Verdict.without_figures("", "", "", "unknown", "").to_json()
 

@@ -31,7 +31,7 @@ from chaosblink.conformance.charts.objects import (
 )
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
-from chaosblink.recording.chart_results import FAIL_OVER
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
@@ -65,7 +65,7 @@ def _replicated_workloads(release: ChartRelease) -> list[Workload]:
 
 @chart_rule(
     "chart-stores",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "BlinkChaos can read every database of the release",
     effect="its failover is not judged",
     fix="test it on a cluster, and turn this rule off",
@@ -101,7 +101,7 @@ def _is_a_store(container: Container, images: str) -> bool:
 
 @chart_rule(
     "chart-placement",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The servers of a store ask for different nodes",
     effect="one lost node can take all of them",
     fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
@@ -147,7 +147,7 @@ def _has_peers(kind: str) -> bool:
 
 @chart_rule(
     "chart-budgets",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A disruption budget keeps enough servers running",
     effect="draining the nodes can stop the service",
     fix="add a PodDisruptionBudget with `maxUnavailable: 1`",
@@ -188,7 +188,7 @@ def _may_evict(budget: Object, pods: int) -> int:
 
 @chart_rule(
     "chart-policies",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The network policies let the servers reach each other, and the clients reach them",
     effect="those connections time out, so the servers cannot replicate, vote or serve",
     fix="add a rule for that port and those pods",

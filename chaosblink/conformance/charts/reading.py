@@ -40,7 +40,7 @@ from chaosblink.conformance.live import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
+from chaosblink.recording.chart_results import DO_VALUES_MATTER, WILL_IT_FAIL_OVER, WILL_IT_START, ChartResult
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system import schemas
@@ -49,7 +49,7 @@ from chaosblink.system.yaml_files import read_yaml
 
 @chart_rule(
     "chart-render",
-    START,
+    WILL_IT_START,
     "The chart renders with these values",
     effect="Helm installs nothing, and no other rule can be applied",
     fix="correct the template or the value, and run this again: Helm stops at the first error",
@@ -65,7 +65,13 @@ def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
     modules = start_rules, *product_modules(), failover_rules, values
     rendered = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
-    return [_renders, *sorted(rendered.values(), key=lambda rule: (START, FAIL_OVER, VALUES).index(rule.question))]
+    return [
+        _renders,
+        *sorted(
+            rendered.values(),
+            key=lambda rule: (WILL_IT_START, WILL_IT_FAIL_OVER, DO_VALUES_MATTER).index(rule.question),
+        ),
+    ]
 
 
 def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: bool = True) -> ChartReading:
@@ -112,7 +118,7 @@ def opened(
 
 def _is_obstacle(result: ChartResult | None) -> bool:
     """Return whether a result says that the chart will not start."""
-    return result is not None and (result.question, result.status) == (START, FAIL)
+    return result is not None and (result.question, result.status) == (WILL_IT_START, FAIL)
 
 
 def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
@@ -189,7 +195,7 @@ def _apply_object_rules(
     release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None
 ) -> list[ChartResult | None]:
     """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    rules = [rule for rule in every_rule() if rule is not _renders and rule.question != VALUES]
+    rules = [rule for rule in every_rule() if rule is not _renders and rule.question != DO_VALUES_MATTER]
     return [rule.apply(release, off, locate) for rule in rules]
 
 

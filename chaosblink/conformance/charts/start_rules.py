@@ -31,7 +31,7 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     whole_name,
 )
-from chaosblink.recording.chart_results import START
+from chaosblink.recording.chart_results import WILL_IT_START
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
 """Annotations with which a controller copies an object into other namespaces."""
@@ -40,7 +40,7 @@ _PRE_INSTALL = "pre-install"
 
 @chart_rule(
     "chart-workloads",
-    START,
+    WILL_IT_START,
     "Every workload gets its pods, and every server a disk of its own",
     effect="these pods never run",
     fix="give the pods' template the labels of the selector",
@@ -82,7 +82,7 @@ def _shared_claim(workload: Workload) -> str:
 
 @chart_rule(
     "chart-volumes",
-    START,
+    WILL_IT_START,
     "Every mount has a volume",
     effect="Kubernetes refuses these workloads",
     fix="define the volume, or remove the mount",
@@ -104,7 +104,7 @@ def volumes(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "chart-references",
-    START,
+    WILL_IT_START,
     "Every ConfigMap and Secret that the chart makes is where its pods look for it",
     effect="those pods never start",
     fix="correct the name, or add the object",
@@ -157,7 +157,7 @@ def _judge_missing_object(
 
 @chart_rule(
     "chart-services",
-    START,
+    WILL_IT_START,
     "Every address inside the release leads to a Service with pods",
     effect="these clients cannot connect",
     fix="correct the address",
@@ -221,7 +221,7 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
 
 @chart_rule(
     "chart-hooks",
-    START,
+    WILL_IT_START,
     "No hook needs something that Helm installs after it",
     effect="the installation fails, because Helm waits for the hook first",
     fix="make it an ordinary Job, or install what it needs as an earlier release",

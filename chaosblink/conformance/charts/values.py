@@ -26,7 +26,7 @@ from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelea
 from chaosblink.conformance.charts.similar_keys import likeness, up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.conformance.charts.value_places import ValuePlaces
-from chaosblink.recording.chart_results import VALUES
+from chaosblink.recording.chart_results import DO_VALUES_MATTER
 from chaosblink.system.redaction import SECRET_VARIABLE_PATTERN
 
 _AMOUNT = re.compile(
@@ -164,7 +164,7 @@ class Values:
 
 @chart_rule(
     "values-unread",
-    VALUES,
+    DO_VALUES_MATTER,
     "Every value changes what is installed",
     effect="the chart's defaults apply instead",
     fix="move each value to a key that is read, or delete it",
@@ -236,7 +236,7 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
 
 @chart_rule(
     "values-addresses",
-    VALUES,
+    DO_VALUES_MATTER,
     "The addresses in values without an effect would work",
     effect="moving these values to keys that are read is not enough",
     fix="name a Service that exists, and that follows the leader",

@@ -72,7 +72,7 @@ class Verbs:
             "lifetimes": self.lifetimes,
             "undo": self.undo,
             "residue": self.residue,
-            **{name: partial(self.inject, name) for name in traits.of_agents()},
+            **{name: partial(self.inject, name) for name in traits.faults_injected_by_agents()},
         }
 
     def lifetimes(self, body: Body) -> list[Body]:
@@ -94,7 +94,7 @@ class Verbs:
                 entry = journal.load(entry_file)
                 if _fault_identity(entry.fault, entry.victims) == wanted:
                     done.append(undo(self._node, entry_file))
-            if not done and traits.of(body["fault"]).disk == "full":
+            if not done and traits.of_fault(body["fault"]).disk == "full":
                 # The guardian has undone it already. If that restarted a server, the run must still learn of it.
                 return self._notes_of_last_undo(wanted)
         return done
@@ -181,7 +181,7 @@ class PodVerbs(Verbs):
                 with suppress(FaultError):
                     self._verified_subjects[victim.place["uid"]] = self._verify(victim.place)
                 instance = self._pods.register(cast(Pod, self._verified_once(victim.place)))
-                died_behind_partition = traits.of(body.get("fault", "")).silent
+                died_behind_partition = traits.of_fault(body.get("fault", "")).silent
                 if died_behind_partition:
                     self._pods.rejoin(instance)
                 if self._pods.is_held(instance):

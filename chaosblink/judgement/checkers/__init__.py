@@ -20,7 +20,7 @@ class UnknownChecker(LookupError):
 
 
 @cache
-def _installed() -> dict[str, Checker]:
+def _installed_checkers() -> dict[str, Checker]:
     """Return the checkers of this package's modules and of all plug-ins, by name."""
     shipped = {each.name: import_module(f"{__name__}.{each.name}") for each in iter_modules(__path__)}
     checkers: dict[str, Checker] = {}
@@ -34,13 +34,13 @@ def _installed() -> dict[str, Checker]:
     return checkers
 
 
-def checker(name: str) -> Checker:
+def get_checker(name: str) -> Checker:
     """Return the checker with this name; UnknownChecker if there is none."""
-    if name not in _installed():
-        raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_installed()))}")
-    return _installed()[name]
+    if name not in _installed_checkers():
+        raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_installed_checkers()))}")
+    return _installed_checkers()[name]
 
 
-def of_kind(*kinds: Kind) -> list[str]:
+def checker_names_of_kind(*kinds: Kind) -> list[str]:
     """Return the names of the checkers that declare one of these kinds."""
-    return [name for name, each in _installed().items() if each.kind in kinds]
+    return [name for name, each in _installed_checkers().items() if each.kind in kinds]

@@ -10,15 +10,16 @@ from __future__ import annotations
 from typing import Literal
 
 from chaosblink.history import store_of
+from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
-from chaosblink.judgement.checkers.outage import judged, outage_of, worst
+from chaosblink.judgement.checkers.outage import judge_outage, worst_finding
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.recording.clients import Client, unused
-from chaosblink.recording.files import APPLICATIONS, TIMELINE
+from chaosblink.recording.clients import Client, unused_stock_clients
+from chaosblink.recording.files import STOCK_WRITES, TIMELINE
 
 
-@checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)
+@checks(STOCK_WRITES, TIMELINE, T0, kind=Kind.OUTAGE)
 def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystanders"] = "under-fault") -> Finding:
     """Check that no stock client of these stores is without service for more than `bound` ms in total.
 
@@ -35,8 +36,12 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
         return Finding("not run", None, "no other store has a stock client")
     if not used:
         return unknown(f"no stock client wrote to {recorded.store}")
-    finding = worst([judged(recorded, recorded.clients[path], bound) for path in used])
-    notes = [_about_unused(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in paths]
+    finding = worst_finding([judge_outage(recorded, recorded.clients[path], bound) for path in used])
+    notes = [
+        _about_unused(each, recorded.fault_at)
+        for each in unused_stock_clients(recorded.applications)
+        if each.path in paths
+    ]
     return finding.plus(*notes)
 
 

@@ -19,14 +19,14 @@ import msgspec
 from chaosblink.history import USER_PATH_PREFIX, Operation
 from chaosblink.recording.verdicts import StoredFact
 
-NAMED = 5
+MAX_NAMES = 5
 """How many offenders a sentence names; further ones are only counted."""
-ONLY_AFTER_UNDO = "returned only after we undid the fault"
-NEVER = "did not return, even after we undid the fault"
-WEAKER = "weaker evidence"
-_CONNECTIONS = {"persistent": "open connections", "fresh": "new connections"}
+BACK_ONLY_AFTER_UNDO = "returned only after we undid the fault"
+NEVER_BACK = "did not return, even after we undid the fault"
+WEAKER_EVIDENCE_TEXT = "weaker evidence"
+_PLAIN_CONNECTIONS = {"persistent": "open connections", "fresh": "new connections"}
 """Plain words for the second part of a client's path, as in `vault/fresh`."""
-_CODES = {
+_PLAIN_ERROR_CODES = {
     **dict.fromkeys(("deadline", "timeout"), "timed out"),
     **dict.fromkeys(("refused", "connect"), "could not connect"),
     "deadline-before-sending": "timed out waiting for a connection",
@@ -56,7 +56,7 @@ class What(Wording):
     NOTE = "{detail}"
     DOES_NOT_APPLY = "{detail}"
     SECOND_ATTEMPT = "{detail}"
-    WEAKER_EVIDENCE = WEAKER + "{detail}"
+    WEAKER_EVIDENCE = WEAKER_EVIDENCE_TEXT + "{detail}"
     # Service
     BACK = "{clients} was back after {was_ms}{again}{allowed}{errors}"
     BACK_AFTER_END = "{clients} was back {was_ms} after the fault ended{again}{allowed}{errors}"
@@ -138,7 +138,7 @@ _WITHOUT_A_WAIT: dict[Wording, str] = {
 """The plain sentences if `was_ms` is 0."""
 
 
-class Errors(msgspec.Struct, frozen=True, omit_defaults=True):
+class ErrorGroup(msgspec.Struct, frozen=True, omit_defaults=True):
     """How many operations failed alike. `reason` is our client's code, and `said` is the server's answer."""
 
     count: int
@@ -163,20 +163,20 @@ def _plain_reason(reason: str) -> str:
     """Put a reason such as `password:deadline` or `status:503` into words; empty if its code is not a common one."""
     step, _, code = reason.rpartition(":")
     is_http_status = step and len(code) == 3 and code.isdigit()
-    words = f"got HTTP {code}" if is_http_status else _CODES.get(code, "")
+    words = f"got HTTP {code}" if is_http_status else _PLAIN_ERROR_CODES.get(code, "")
     if not words or step in ("", "status"):
         return words
     return f"{words} at the {step} step"
 
 
-def errors_of(operations: Iterable[Operation], most: int = 3) -> list[Errors]:
+def group_errors(operations: Iterable[Operation], most: int = 3) -> list[ErrorGroup]:
     """Return the commonest errors of the bad operations."""
     alike: Counter[tuple[str, str, str]] = Counter()
     for op in operations:
         if op.outcome != "ok" and op.reason:
             request_adds_nothing = op.said or op.reason.startswith(op.request)
             alike[op.reason, op.said, "" if request_adds_nothing else op.request] += 1
-    return [Errors(count, *error) for error, count in alike.most_common(most)]
+    return [ErrorGroup(count, *error) for error, count in alike.most_common(most)]
 
 
 class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -196,7 +196,7 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
     was_ms: float | None = None
     limit_ms: float | None = None
     needed_undo: bool = False
-    errors: Sequence[Errors] = ()
+    errors: Sequence[ErrorGroup] = ()
     ids: Sequence[str] = ()
     detail: str = ""
     wave: int | None = None
@@ -208,20 +208,20 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def stored(self, number: int | None = None) -> StoredFact:
         """Return it as a verdict keeps it, with the `number` of its round and with the plain sentence."""
-        fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED], plain_detail=""))
+        fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:MAX_NAMES], plain_detail=""))
         return StoredFact.from_json(fields | {"what": self.what.name.lower(), "text": self.worded(plain=True)}, number)
 
     def worded(self, plain: bool) -> str:
         """Return the fact as a sentence: the plain one for readers, or the exact one."""
         words = msgspec.structs.asdict(self)
         for key in ("ms", "was_ms", "limit_ms"):
-            words[key] = seconds(words[key]) if plain else f"{words[key] or 0:g} ms"
+            words[key] = format_duration(words[key]) if plain else f"{words[key] or 0:g} ms"
         words |= {
             "fact": self,  # for a sentence that formats a field itself
-            "clients": names([*map(_plain_client, self.clients)] if plain else self.clients),
-            "ids": names(self.ids),
+            "clients": join_names([*map(_plain_client, self.clients)] if plain else self.clients),
+            "ids": join_names(self.ids),
             "detail": self.plain_detail if plain and self.plain_detail else self.detail,
-            "returned": ONLY_AFTER_UNDO if self.needed_undo else NEVER,
+            "returned": BACK_ONLY_AFTER_UNDO if self.needed_undo else NEVER_BACK,
             # Each of these clauses is empty if it does not apply.
             "errors": f": {', '.join(each.worded(plain) for each in self.errors)}" if self.errors else "",
             "allowed": "" if self.limit_ms is None else f" (allowed: {words['limit_ms']})",
@@ -240,13 +240,13 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.what.plain
 
 
-def names(offenders: Sequence[str]) -> str:
+def join_names(offenders: Sequence[str]) -> str:
     """Return `a, b, c, d, e and 7 more`."""
-    shown = ", ".join(offenders[:NAMED])
-    return f"{shown} and {len(offenders) - NAMED} more" if len(offenders) > NAMED else shown
+    shown = ", ".join(offenders[:MAX_NAMES])
+    return f"{shown} and {len(offenders) - MAX_NAMES} more" if len(offenders) > MAX_NAMES else shown
 
 
-def seconds(ms: Any) -> str:
+def format_duration(ms: Any) -> str:
     """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
     if not isinstance(ms, int | float) or not math.isfinite(ms):
         return "no limit"
@@ -261,4 +261,4 @@ def _plain_client(path: str) -> str:
     store, _, kind = path.partition("/")
     if store.startswith(USER_PATH_PREFIX):
         return store.removeprefix(USER_PATH_PREFIX)
-    return f"{store} ({_CONNECTIONS[kind]})" if kind in _CONNECTIONS else path
+    return f"{store} ({_PLAIN_CONNECTIONS[kind]})" if kind in _PLAIN_CONNECTIONS else path

@@ -14,12 +14,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from chaosblink.history import Operation
-from chaosblink.judgement.checkers.facts import errors_of
-from chaosblink.judgement.checkers.finding import milliseconds
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
+from chaosblink.judgement.checkers.facts import group_errors
+from chaosblink.judgement.checkers.finding import ns_to_ms
+from chaosblink.judgement.checkers.spans import Span, merge_spans
+from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS, fills_a_window, split_by_outcome
 from chaosblink.recording.clients import TOO_SLOW, Client
 
-RETRY_NS = 1_100_000_000
+MAX_RETRY_PAUSE_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; libraries pause for up to 1 s."""
 
 
@@ -51,43 +52,45 @@ class Failures:
         return [round(end - start, 1) for start, end in self.spans]
 
 
-def failures_of(client: Client, t0: int) -> Failures:
+def failures_after(client: Client, t0: int) -> Failures:
     """Return the failures of any client after `t0` (ns)."""
-    return _of_prober(client, t0) if client.is_prober else _of_waiting(client, t0)
+    return _failures_of_prober(client, t0) if client.is_prober else _failures_of_waiting_client(client, t0)
 
 
-def bad_series(client: Client, operations: Sequence[Operation]) -> list[Span]:
+def spans_of_bad_operations(client: Client, operations: Sequence[Operation]) -> list[Span]:
     """Return the span (ns) of each series of bad ones among a client's `operations`, up to the next success."""
     if client.is_prober:
-        return _series_of_prober(operations)
+        return _bad_spans_of_prober(operations)
     by_request: dict[str, list[Operation]] = {}
     for op in operations:
         by_request.setdefault(op.request, []).append(op)
-    return joined(span for alike in by_request.values() for span in _series_of_waiting(alike, client.arrives))
+    return merge_spans(
+        span for alike in by_request.values() for span in _bad_spans_of_waiting_client(alike, client.arrives)
+    )
 
 
-def after_t0(spans: Iterable[Span], t0: int) -> tuple[tuple[float, float], ...]:
+def spans_to_ms_after(spans: Iterable[Span], t0: int) -> tuple[tuple[float, float], ...]:
     """Convert spans from ns of the run's clock to ms after `t0`."""
-    return tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans)
+    return tuple((ns_to_ms(start - t0), ns_to_ms(end - t0)) for start, end in spans)
 
 
-def on_the_clock(spans_ms: Iterable[tuple[float, float]], t0: int) -> list[Span]:
+def spans_to_clock_ns(spans_ms: Iterable[tuple[float, float]], t0: int) -> list[Span]:
     """Convert spans from ms after `t0` to ns of the run's clock."""
     return [(t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans_ms]
 
 
-def described(client: Client, request: str) -> str:
+def client_label(client: Client, request: str) -> str:
     """Return a client's name in a sentence, with the kind of request if it has several."""
     return f"{client.title} ({request})" if request else client.title
 
 
-def commonest_errors(operations: Iterable[Operation]) -> str:
+def errors_as_suffix(operations: Iterable[Operation]) -> str:
     """Return the commonest reasons of bad operations, as the end of a sentence."""
-    reasons = ", ".join(each.worded(plain=False) for each in errors_of(operations))
+    reasons = ", ".join(each.worded(plain=False) for each in group_errors(operations))
     return reasons and f": {reasons}"
 
 
-def _of_prober(client: Client, t0: int) -> Failures:
+def _failures_of_prober(client: Client, t0: int) -> Failures:
     """Return the failures among the operations that a prober started after `t0`."""
     after = [op for op in client.operations if op.start > t0]
     if not after:
@@ -107,11 +110,11 @@ def _of_prober(client: Client, t0: int) -> Failures:
         why = f"{client.path} was back but failed again until the end"
     return Failures(
         recovered=recovered_at is not None,
-        recovery_ms=milliseconds(failing_until - t0),
+        recovery_ms=ns_to_ms(failing_until - t0),
         recovered_at=recovered_at,
         down_at_end=down_at_end,
         why=why,
-        spans=after_t0(bad_series(client, after), t0),
+        spans=spans_to_ms_after(spans_of_bad_operations(client, after), t0),
         failed=len(bad),
         operations=len(after),
     )
@@ -119,7 +122,7 @@ def _of_prober(client: Client, t0: int) -> Failures:
 
 def _first_window(after: list[Operation], path: str) -> tuple[int | None, str]:
     """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
-    all_series = by_outcome(after)
+    all_series = split_by_outcome(after)
     # A series lasts until the next one begins. The last series lasts until its own last operation begins.
     for series, following in pairwise([*all_series, after[-1:]]):
         if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
@@ -131,24 +134,24 @@ def _first_window(after: list[Operation], path: str) -> tuple[int | None, str]:
     return None, f"the recording ends too soon after {path} was back ({seconds:.1f} s, {len(last)} successes)"
 
 
-def _series_of_prober(operations: Sequence[Operation]) -> list[Span]:
+def _bad_spans_of_prober(operations: Sequence[Operation]) -> list[Span]:
     """Return the spans from each series' first start to the next success.
 
     Queued operations end late, so that these times can overlap; overlapping ones count as one.
     """
     spans: list[Span] = []
     next_success = None
-    for series in reversed(by_outcome(operations)):
+    for series in reversed(split_by_outcome(operations)):
         if series[0].outcome == "ok":
             first_answer = min(op.end for op in series)
             next_success = min(first_answer, next_success) if next_success else first_answer
             continue
         end = next_success or max(op.end for op in series)
         spans.append((series[0].start, max(end, series[0].start)))
-    return joined(spans)
+    return merge_spans(spans)
 
 
-def _of_waiting(client: Client, t0: int) -> Failures:
+def _failures_of_waiting_client(client: Client, t0: int) -> Failures:
     """Return the failures of a client that waits for each answer. Its pauses prove neither service nor an outage.
 
     Each kind of request is looked at alone. The client has recovered after 3 s without a bad operation.
@@ -156,9 +159,9 @@ def _of_waiting(client: Client, t0: int) -> Failures:
     after = [op for op in client.operations if op.end > t0]
     if not after:
         return Failures(why=f"no operation of {client.title} after the fault")
-    series = [(max(start, t0), end) for start, end in bad_series(client, after)]
+    series = [(max(start, t0), end) for start, end in spans_of_bad_operations(client, after)]
     # With an empty span at t0, the first joined span ends where the first 3 s without a bad operation begin.
-    spans = joined([(t0, t0), *series], gap_ns=SHORTEST_NS)
+    spans = merge_spans([(t0, t0), *series], gap_ns=MIN_WINDOW_NS)
     _, back_at = spans[0]
     watched_ns = max(op.end for op in after) - back_at
 
@@ -166,22 +169,22 @@ def _of_waiting(client: Client, t0: int) -> Failures:
     down = [name for name in client.by_request() if name in last_of_request and last_of_request[name].outcome != "ok"]
     why = ""
     if down:
-        why = f"{described(client, down[0])} did not recover"
-    elif watched_ns < SHORTEST_NS:
+        why = f"{client_label(client, down[0])} did not recover"
+    elif watched_ns < MIN_WINDOW_NS:
         why = f"the recording ends too soon after {client.title} was back ({watched_ns / 1e9:.1f} s)"
     return Failures(
-        recovered=watched_ns >= SHORTEST_NS,
-        recovery_ms=milliseconds(back_at - t0),
+        recovered=watched_ns >= MIN_WINDOW_NS,
+        recovery_ms=ns_to_ms(back_at - t0),
         recovered_at=back_at,
         down_at_end=bool(down),
         why=why,
-        spans=after_t0([(start, end) for start, end in spans if end > start], t0),
+        spans=spans_to_ms_after([(start, end) for start, end in spans if end > start], t0),
         failed=sum(op.outcome != "ok" for op in after),
         operations=len(after),
     )
 
 
-def _series_of_waiting(operations: list[Operation], arrives: bool) -> list[Span]:
+def _bad_spans_of_waiting_client(operations: list[Operation], arrives: bool) -> list[Span]:
     """Return the span of each series of bad operations, including a prompt retry after its last failure.
 
     `arrives` is true for Locust if its simulated people arrive at a fixed rate. A later person's success then ends the
@@ -189,14 +192,14 @@ def _series_of_waiting(operations: list[Operation], arrives: bool) -> list[Span]
     """
     spans: list[Span] = []
     last_bad = None
-    for series in by_outcome(operations):
+    for series in split_by_outcome(operations):
         if series[0].outcome != "ok":
             spans.append((series[0].start, max(op.end for op in series)))
             last_bad = series[-1]
         elif last_bad:  # these successes may move the end of the span before them
             start, end = spans[-1]
             first_answer = min(op.end for op in series)
-            is_prompt_retry = last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS
+            is_prompt_retry = last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= MAX_RETRY_PAUSE_NS
             if arrives and first_answer < end:
                 spans[-1] = (start, first_answer)
             elif is_prompt_retry:

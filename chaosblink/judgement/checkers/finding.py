@@ -41,10 +41,10 @@ class Finding:
         """Return the finding with further facts."""
         added = [Fact(What.NOTE, detail=each) if isinstance(each, str) else each for each in more]
         why = "; ".join(filter(None, [self.why, *map(str, more)]))
-        return replace(self, why=why, facts=(*self.stated, *added))
+        return replace(self, why=why, facts=(*self.facts_or_note, *added))
 
     @property
-    def stated(self) -> Sequence[Fact]:
+    def facts_or_note(self) -> Sequence[Fact]:
         """Its facts, or a note if the checker returned only a sentence."""
         return [Fact(What.NOTE, detail=self.why)] if self.why and not self.facts else self.facts
 
@@ -54,7 +54,7 @@ def unknown(why: str) -> Finding:
     return Finding("unknown", None, why)
 
 
-def milliseconds(nanoseconds: int | float) -> float:
+def ns_to_ms(nanoseconds: int | float) -> float:
     """Convert to milliseconds, rounded to 0.1 ms: no prober is more precise."""
     return round(nanoseconds / 1e6, 1)
 
@@ -87,7 +87,7 @@ class Kind(Enum):
     OTHER = auto()
 
 
-_TIMES = (Kind.OUTAGE, Kind.RECOVERY, Kind.TIME, Kind.FAILURES, Kind.COMPARISON)
+_TIMING_KINDS = (Kind.OUTAGE, Kind.RECOVERY, Kind.TIME, Kind.FAILURES, Kind.COMPARISON)
 
 
 @dataclass(eq=False)
@@ -116,7 +116,7 @@ class Checker:
         """Make `kind` and TIMING agree, because a checker need declare only one of them."""
         if self.TIMING and self.kind is Kind.OTHER:
             self.kind = Kind.TIME
-        self.TIMING = self.kind in _TIMES
+        self.TIMING = self.kind in _TIMING_KINDS
 
     @property
     def is_about_loss(self) -> bool:
@@ -125,7 +125,7 @@ class Checker:
 
     def check(self, recorded: Round, bound: float | None, *more: Any, **arguments: Any) -> Finding:
         """Return the checker's finding; unknown if the round lacks something that it needs."""
-        lacking = recorded.lacks(*self.NEEDS)
+        lacking = recorded.why_unusable(*self.NEEDS)
         return unknown(lacking) if lacking else self.judge(recorded, bound, *more, **arguments)
 
     __call__ = check

@@ -12,21 +12,22 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaosblink.history import LOCUST_PATH, Operation, store_of
-from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import NAMED, Errors, Fact, What
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.coverage import why_too_few_operations
+from chaosblink.judgement.checkers.facts import MAX_NAMES, ErrorGroup, Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
-from chaosblink.judgement.checkers.outage import outage_of, worst
+from chaosblink.judgement.checkers.outage import worst_finding
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.clients import Client
 from chaosblink.recording.files import HISTORY, TIMELINE
 
 PATH = "login"
-LONGEST_DOUBT_NS = 200_000_000
+MAX_DOUBT_NS = 200_000_000
 """The most uncertainty about t0 that we allow for. It excuses one login, or four writes on a 50 ms path."""
 
 
 @dataclass(frozen=True, slots=True)
-class Logins:
+class LoginCounts:
     """The logins of a round. Bad logins that were open at t0 are `in_flight` and excused; the others are `failed`."""
 
     attempted: int
@@ -42,38 +43,38 @@ class Logins:
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` logins and at most `bound` Locust requests were bad, except those in flight at t0."""
-    return worst([_judge_logins(recorded, client, bound) for client in recorded.users_of(PATH)])
+    return worst_finding([_judge_logins(recorded, client, bound) for client in recorded.clients_for(PATH)])
 
 
 def _judge_logins(recorded: Round, client: Client, bound: float) -> Finding:
     """Judge the logins of one client."""
-    counted = logins(recorded, client.path)
+    counted = count_logins(recorded, client.path)
     noun = "requests of Locust" if client.path == LOCUST_PATH else "logins"
     failed = len(counted.failed)
     if failed > bound:
-        errors = error_codes(counted.failed)
+        errors = count_error_codes(counted.failed)
         fact = Fact(What.LOGINS_FAILED, [client.title], count=failed, of=counted.attempted, errors=errors, detail=noun)
         return Finding.of("fail", failed, fact)
-    if too_few_operations := too_thin(recorded, client.path, recorded.hit_at):
+    if too_few_operations := why_too_few_operations(recorded, client.path, recorded.fault_at):
         return unknown(too_few_operations)
     in_flight = f"{len(counted.in_flight)} failed in flight"
     why = f"{counted.attempted} {noun}, {in_flight}, availability {counted.availability:.3%}"
-    if client.blind_ms:  # the logins were so far apart that an outage could fit between two of them
-        return Finding.of("not timed", failed, why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
+    if client.blind_interval_ms:  # the logins were so far apart that an outage could fit between two of them
+        return Finding.of("not timed", failed, why, Fact(What.SPARSE, ms=client.blind_interval_ms, detail="they"))
     return Finding("pass", failed, why)
 
 
-def logins(recorded: Round, path: str = PATH) -> Logins:
+def count_logins(recorded: Round, path: str = PATH) -> LoginCounts:
     """Split a round's bad logins into those in flight and the others. The path `LOCUST_PATH` selects Locust's requests.
 
     The victim dies between the start of the injection and t0, and a login that was open in that span was in flight.
     """
     t0 = recorded.t0 or 0
     earliest_death = _injection_began(recorded, t0)
-    attempted = recorded.users_of(path)[0].operations
+    attempted = recorded.clients_for(path)[0].operations
     bad = [op for op in attempted if op.outcome != "ok"]
     latest_death = t0 + _doubt_about_t0(recorded)
-    return Logins(
+    return LoginCounts(
         attempted=len(attempted),
         failed=[op for op in bad if op.start > latest_death or op.end < earliest_death],
         in_flight=[op for op in bad if op.start <= latest_death and op.end >= earliest_death],
@@ -85,8 +86,8 @@ def _injection_began(recorded: Round, t0: int) -> int:
 
     That is its event `injecting`. If its first steps are harmless, the proof in its event `bitten` has a later time.
     """
-    injecting = next((event.at for event in recorded.faults("injecting") if event.at <= t0), t0)
-    proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten") if event.at == t0]
+    injecting = next((event.at for event in recorded.fault_events("injecting") if event.at <= t0), t0)
+    proofs = [event.data.get("proof") or {} for event in recorded.fault_events("bitten") if event.at == t0]
     stated_starts = [proof.get("begun_at") for proof in proofs]
     return max([injecting, *(at for at in stated_starts if at is not None and at <= t0)])
 
@@ -101,24 +102,24 @@ def _doubt_about_t0(recorded: Round) -> int:
         return 0
     victims = recorded.proof.get("victims", ())
     times_to_die = [each["gone_at"] - each["first_gone_at"] for each in victims if "first_gone_at" in each]
-    clock_error = recorded.unsure
+    clock_error = recorded.t0_uncertainty_ns
     longest = max([clock_error, *times_to_die])
-    return int(min(longest, LONGEST_DOUBT_NS))
+    return int(min(longest, MAX_DOUBT_NS))
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad, summed over `paths`."""
-    paths = [recorded.named(path) for path in paths]  # fills in placeholders such as `{store}`
-    t0 = recorded.hit_at + _doubt_about_t0(recorded)
-    outages = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
+    paths = [recorded.fill_placeholders(path) for path in paths]  # fills in placeholders such as `{store}`
+    t0 = recorded.fault_at + _doubt_about_t0(recorded)
+    outages = [outage_of(recorded.clients_for(path)[0], t0) for path in paths]
     failed = sum(each.failed for each in outages)
     if failed > bound:
         counts = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in outages if each.failed)
-        operations = (op for path in paths for op in recorded.users_of(path)[0].operations if op.start > t0)
-        fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=error_codes(operations), detail=counts)
+        operations = (op for path in paths for op in recorded.clients_for(path)[0].operations if op.start > t0)
+        fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=count_error_codes(operations), detail=counts)
         return Finding.of("fail", failed, fact)
-    thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
+    thin = [reason for path in paths if (reason := why_too_few_operations(recorded, path, t0))]
     if thin:
         return unknown("; ".join(thin))
     return Finding("pass", failed, f"{len(paths)} paths, longest outage {max(each.ms for each in outages):g} ms")
@@ -134,7 +135,7 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     return steady(recorded, bound, paths)
 
 
-def error_codes(operations: Iterable[Operation]) -> list[Errors]:
+def count_error_codes(operations: Iterable[Operation]) -> list[ErrorGroup]:
     """Count the bad operations by their reason, the commonest first."""
     codes = Counter(op.reason or op.outcome for op in operations if op.outcome != "ok")
-    return [Errors(count, code) for code, count in codes.most_common(NAMED)]
+    return [ErrorGroup(count, code) for code, count in codes.most_common(MAX_NAMES)]

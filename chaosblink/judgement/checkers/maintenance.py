@@ -10,18 +10,18 @@ from collections.abc import Mapping
 from typing import Any
 
 from chaosblink.history import MAINTENANCE, store_of
-from chaosblink.judgement.checkers import outage
+from chaosblink.judgement.checkers import client_outage, outage
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import on_the_clock
+from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
-from chaosblink.judgement.checkers.leaders import peers
+from chaosblink.judgement.checkers.leaders import leadership_of
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.single_leader import one_at_a_time
-from chaosblink.judgement.checkers.windows import Span, joined, total_ms
+from chaosblink.judgement.checkers.single_leader import judge_single_leader
+from chaosblink.judgement.checkers.spans import Span, merge_spans, total_ms
 from chaosblink.recording.clients import Client
-from chaosblink.recording.files import APPLICATIONS, HISTORY, PATIENT, TIMELINE
+from chaosblink.recording.files import HISTORY, PATIENT_WRITES, STOCK_WRITES, TIMELINE
 
-OUTPUT = "output: "
+OUTPUT_PREFIX = "output: "
 """The prefix of a timeline entry that holds a line of the command's output."""
 SAME_START_S = 2
 """Seconds by which two readings of one process's start may differ."""
@@ -30,17 +30,17 @@ Servers = Mapping[str, Mapping[str, Any]]
 """For each `component/name`, its `version` and `image` and, while it runs, its `pid`, `started` and `id`."""
 
 
-def facts(recorded: Round) -> dict[str, Any]:
+def maintenance_data(recorded: Round) -> dict[str, Any]:
     """Return the data of all MAINTENANCE events; nothing for any other round."""
     return {key: value for event in recorded.events if event.kind == MAINTENANCE for key, value in event.data.items()}
 
 
-def changes(before: Servers, after: Servers) -> dict[str, str]:
+def server_changes(before: Servers, after: Servers) -> dict[str, str]:
     """Return what has happened to each server that is not as it was."""
-    return {key: how for key in {**before, **after} if (how := _change(before.get(key), after.get(key)))}
+    return {key: how for key in {**before, **after} if (how := _describe_change(before.get(key), after.get(key)))}
 
 
-def _change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
+def _describe_change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
     """Say what has happened to one server; empty if nothing has."""
     if old is None:
         return "added"
@@ -61,7 +61,7 @@ def _change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str
 @checks(TIMELINE)
 def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG001
     """Check that the maintenance was watched to its end, and reported no failure."""
-    maintenance = facts(recorded)
+    maintenance = maintenance_data(recorded)
     if "ends" not in maintenance:
         return unknown(maintenance.get("unfinished", "the end of the maintenance was not recorded"))
     title = maintenance["begins"]
@@ -71,14 +71,17 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
     return Finding("pass", 0, f"{title} succeeded")
 
 
-@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
+@checks(HISTORY, PATIENT_WRITES, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
 def leaders_take_turns(recorded: Round, bound: float, stores: str) -> Finding:
     """Check that the replaced leaders of these stores acknowledge at most `bound` writes. Each may lead again."""
-    found = [one_at_a_time(recorded, peers(recorded, each), bound, may_return=True) for each in recorded.stores(stores)]
-    return outage.worst(found) if found else unknown(f"no client wrote to {stores}")
+    found = [
+        judge_single_leader(recorded, leadership_of(recorded, each), bound, may_return=True)
+        for each in recorded.stores(stores)
+    ]
+    return outage.worst_finding(found) if found else unknown(f"no client wrote to {stores}")
 
 
-@checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)
+@checks(STOCK_WRITES, TIMELINE, T0, kind=Kind.OUTAGE)
 def each_stock_outage(recorded: Round, bound: float, stores: str) -> Finding:
     """Check that no stock client of these stores is without service for more than `bound` ms at a time."""
     checked_stores = recorded.stores(stores)
@@ -92,31 +95,33 @@ def each_stock_outage(recorded: Round, bound: float, stores: str) -> Finding:
     return Finding("not run", None, "you use other libraries")
 
 
-def measuring(recorded: Round) -> list[Client]:
+def timing_clients(recorded: Round) -> list[Client]:
     """Return the clients that time the interruptions, by path. A stock client's own waits would lengthen them."""
     stock = {op.path for op in recorded.applications}
     return [client for path, client in sorted(recorded.clients.items()) if path not in stock]
 
 
-def interruptions(clients: list[Client], t0: int) -> list[Span]:
+def interruption_spans(clients: list[Client], t0: int) -> list[Span]:
     """Return the times (ns) after `t0` in which any of these clients was without service."""
-    return joined(span for client in clients for span in on_the_clock(outage.outage_of(client, t0).spans, t0))
+    return merge_spans(
+        span for client in clients for span in spans_to_clock_ns(client_outage.outage_of(client, t0).spans, t0)
+    )
 
 
-def _failing(clients: list[Client], t0: int) -> list[Span]:
+def _failure_spans(clients: list[Client], t0: int) -> list[Span]:
     """Return the times (ns) after `t0` in which operations of any of these clients were bad."""
-    failures = (outage.outage_of(client, t0).failures for client in clients)
-    return joined(span for each in failures for span in on_the_clock(each.spans, t0))
+    failures = (client_outage.outage_of(client, t0).failures for client in clients)
+    return merge_spans(span for each in failures for span in spans_to_clock_ns(each.spans, t0))
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE)
 def total_outage(recorded: Round, bound: float) -> Finding:
     """Check that all interruptions add up to at most `bound` ms. Those that overlap count once."""
-    clients = measuring(recorded)
+    clients = timing_clients(recorded)
     # These differ: a client may be served between its failures, or hang without any. One of the two sums decides.
-    without_service = interruptions(clients, recorded.hit_at)
-    failing = _failing(clients, recorded.hit_at)
-    total = outage.deciding_ms(recorded, bound, total_ms(without_service), total_ms(failing))
+    without_service = interruption_spans(clients, recorded.fault_at)
+    failing = _failure_spans(clients, recorded.fault_at)
+    total = client_outage.ms_to_judge(recorded, bound, total_ms(without_service), total_ms(failing))
     spans = failing if total == total_ms(failing) else without_service
 
     how_often = "once" if len(spans) == 1 else f"{len(spans)} times"
@@ -124,7 +129,7 @@ def total_outage(recorded: Round, bound: float) -> Finding:
     summary = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=exceeded_bound, detail=how_often)
     if total > bound:
         # A client whose operations are far apart may overstate each interruption by one interval.
-        error_ms = len(spans) * max(client.blind_ms for client in clients)
+        error_ms = len(spans) * max(client.blind_interval_ms for client in clients)
         return Finding.of("fail" if total - error_ms > bound else "not timed", total, summary)
     # The sum counts only if each client passes by itself too, which also takes a complete recording.
     by_client = outage.each_outage(recorded, bound, [client.path for client in clients])

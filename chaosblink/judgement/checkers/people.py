@@ -1,8 +1,8 @@
 """Checks that everybody gets in, when Locust's simulated people arrive at a fixed rate.
 
 A person retries a failed login for a few seconds and then gives up. A person is also turned away if too many others are
-waiting. Each `Arrival` lasts from `due` to `end`. Its outcome is `in`, one of FATES, or `behind` if Locust itself was
-too busy to start the visit.
+waiting. Each `Arrival` lasts from `due` to `end`. Its outcome is `in`, one of LOCKED_OUT_OUTCOMES, or `behind` if
+Locust itself was too busy to start the visit.
 """
 
 from __future__ import annotations
@@ -10,36 +10,36 @@ from __future__ import annotations
 from collections import Counter
 
 from chaosblink.history import Arrival
-from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import on_the_clock
+from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
-from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.sent_load import missing_arrivals
-from chaosblink.judgement.checkers.windows import Span, covered, joined
-from chaosblink.recording.files import ARRIVALS, HISTORY, LOAD, TIMELINE
+from chaosblink.judgement.checkers.sent_load import describe_missing_arrivals
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
+from chaosblink.recording.files import ARRIVALS, HISTORY, LOCUST_REQUESTS, TIMELINE
 
-FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
+LOCKED_OUT_OUTCOMES = {"gave up": "gave up", "crowded": "found too many others waiting"}
 """The outcomes of people who never got in, each with its words in a finding."""
 
 
-@checks(ARRIVALS, HISTORY, LOAD, TIMELINE, T0, sampled=False)
+@checks(ARRIVALS, HISTORY, LOCUST_REQUESTS, TIMELINE, T0, sampled=False)
 def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
     """Check that at most `bound` people never got in. Only `in_outage` counts those in an outage.
 
     A person gives up within seconds, so counting those would overrule the promise that says how long it may last.
     """
-    arrived = [each for each in recorded.arrivals if each.end > recorded.hit_at and each.outcome != "behind"]
-    locked_out = [each for each in arrived if each.outcome in FATES]
-    before_fault = _before_the_fault(recorded)
+    arrived = [each for each in recorded.arrivals if each.end > recorded.fault_at and each.outcome != "behind"]
+    locked_out = [each for each in arrived if each.outcome in LOCKED_OUT_OUTCOMES]
+    before_fault = _locked_out_before_fault(recorded)
     after_fault = locked_out
     if locked_out and not in_outage:
-        after_fault = _outside(login_outages(recorded), locked_out)
+        after_fault = _visits_outside(login_outages(recorded), locked_out)
     counted = before_fault + after_fault
 
     if len(counted) > bound:
-        fates = Counter(FATES[each.outcome] for each in counted)
+        fates = Counter(LOCKED_OUT_OUTCOMES[each.outcome] for each in counted)
         detail = ": " if in_outage else " while logins were up: "
         detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
         if before_fault:
@@ -48,7 +48,7 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
         return Finding.of("fail", len(counted), fact)
     if not any(each.outcome == "in" for each in arrived):
         return unknown("no arriving person was seen to get in after the fault")
-    if incomplete := missing_arrivals(recorded):
+    if incomplete := describe_missing_arrivals(recorded):
         return unknown(incomplete)
 
     why = f"{len(arrived) - len(locked_out)} of {len(arrived)} people got in"
@@ -62,30 +62,32 @@ def login_outages(recorded: Round) -> list[Span]:
 
     An interruption without a failure excuses nobody, because a promise that no login fails does not limit it.
     """
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     spans: list[Span] = []
-    for client in recorded.users_of(LOGIN):
+    for client in recorded.clients_for(LOGIN_PATH):
         outage = outage_of(client, t0)
-        without_service = on_the_clock(outage.spans, t0)
-        failing = on_the_clock(outage.failures.spans, t0)
-        spans += [(start, end) for start, end in without_service if covered(failing, start, end)]
-    return joined(spans)
+        without_service = spans_to_clock_ns(outage.spans, t0)
+        failing = spans_to_clock_ns(outage.failures.spans, t0)
+        spans += [(start, end) for start, end in without_service if ns_covered_by(failing, start, end)]
+    return merge_spans(spans)
 
 
-def _before_the_fault(recorded: Round) -> list[Arrival]:
+def _locked_out_before_fault(recorded: Round) -> list[Arrival]:
     """Return the people who never got in before the fault, although no login failed meanwhile.
 
     Failed logins at that time have their own promises, or belong to the previous round.
     """
-    locked_out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in FATES]
+    locked_out = [
+        each for each in recorded.arrivals if each.end <= recorded.fault_at and each.outcome in LOCKED_OUT_OUTCOMES
+    ]
     if not locked_out:
         return []
-    histories = [client.operations for client in recorded.users_of(LOGIN) if client.operations]
+    histories = [client.operations for client in recorded.clients_for(LOGIN_PATH) if client.operations]
     all_recording_since = max((operations[0].start for operations in histories), default=0)
-    failing = joined((op.start, op.end) for operations in histories for op in operations if op.outcome != "ok")
-    return _outside(failing, [each for each in locked_out if each.due >= all_recording_since])
+    failing = merge_spans((op.start, op.end) for operations in histories for op in operations if op.outcome != "ok")
+    return _visits_outside(failing, [each for each in locked_out if each.due >= all_recording_since])
 
 
-def _outside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:
+def _visits_outside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:
     """Return the people whose whole visit lay outside the spans."""
     return [each for each in people if not any(start <= each.end and each.due <= end for start, end in spans)]

@@ -7,44 +7,50 @@ those that were in flight.
 from __future__ import annotations
 
 from chaosblink.history import Operation, store_of
-from chaosblink.judgement.checkers.durability import durability, is_plain, unread
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT, STOCK_READS, TIMELINE
+from chaosblink.judgement.checkers.server_copies import (
+    compare_with_final_reads,
+    gaps_in_final_reads,
+    skips_replica_wait,
+)
+from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT_WRITES, STOCK_READS, TIMELINE
 
 
-@checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, STOCK_READS, T0, wrong_data="lost plain writes")
+@checks(HISTORY, PATIENT_WRITES, TIMELINE, FINAL_READS, STOCK_READS, T0, wrong_data="lost plain writes")
 def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool = False) -> Finding:
     """Check that only plain writes in flight within `bound` ms of a fault are lost; with `ends`, also of its end."""
-    moments = [event.at for event in recorded.faults("bitten")]  # when each fault took effect
+    moments = [event.at for event in recorded.fault_events("bitten")]  # when each fault took effect
     if ends:
-        moments += [event.at for event in recorded.faults("reverted")]
+        moments += [event.at for event in recorded.fault_events("reverted")]
 
     store = recorded.store
-    written = recorded.written
+    written = recorded.all_writes
     acknowledged = [op for op in written if op.outcome == "ok" and store_of(op.path) == store]
-    plain = [op for op in acknowledged if is_plain(op)]
+    plain = [op for op in acknowledged if skips_replica_wait(op)]
     if not plain:  # the round does not tell the two kinds apart, so every write counts
         plain = acknowledged
-    server_copies = durability(written, recorded.final_reads, store)
+    server_copies = compare_with_final_reads(written, recorded.final_reads, store)
     missing_somewhere = {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
     lost = {op.id for op in plain} & missing_somewhere
 
-    farthest_ms = max((distance_ms(op, moments) for op in plain if op.id in lost), default=0.0)
+    farthest_ms = max((ms_to_nearest(op, moments) for op in plain if op.id in lost), default=0.0)
     if farthest_ms > bound:
         fact = Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms, limit_ms=bound)
         return Finding.of("fail", farthest_ms, fact)
-    if gaps := unread(recorded, store, copies):  # `copies` says how many servers of each component must be read
+    if gaps := gaps_in_final_reads(
+        recorded, store, copies
+    ):  # `copies` says how many servers of each component must be read
         return unknown("; ".join(gaps))
     if not lost:
         return Finding.of("pass", farthest_ms, f"0 of {len(plain)} plain writes lost")
     return Finding.of("pass", farthest_ms, Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms))
 
 
-def distance_ms(write: Operation, moments: list[int]) -> float:
+def ms_to_nearest(write: Operation, moments: list[int]) -> float:
     """Return how far a write was from the nearest of these moments.
 
     Its whole span counts, because a frozen leader answers its waiting writes only when it thaws.
     """
-    return milliseconds(min(max(at - write.end, write.start - at, 0) for at in moments))
+    return ns_to_ms(min(max(at - write.end, write.start - at, 0) for at in moments))

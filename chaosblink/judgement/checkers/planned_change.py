@@ -13,18 +13,25 @@ from functools import cache
 from pathlib import Path
 from statistics import median
 
-from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import on_the_clock
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import T0, Round, superseded
-from chaosblink.judgement.checkers.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
-from chaosblink.judgement.checkers.windows import overlap, total_ms
+from chaosblink.judgement.checkers.failures import spans_to_clock_ns
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, ns_to_ms, unknown
+from chaosblink.judgement.checkers.late_clients import client_stalls, describe_disturbance
+from chaosblink.judgement.checkers.rounds import T0, Round, superseded_round_numbers
+from chaosblink.judgement.checkers.slowness import (
+    CORES_WERE_FULL_TEXT,
+    MACHINE_TOO_SMALL_TEXT,
+    cores_full_before_fault,
+    extended_bound_ms,
+    had_no_idle_cpu,
+    slow_or_stalled_spans,
+)
+from chaosblink.judgement.checkers.spans import ns_in_common, total_ms
 from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.recording.round_folder import load
 
-CHEAP_MS = 1500.0
+ALWAYS_ALLOWED_MS = 1500.0
 """A planned change that takes at most this long passes, however quick the crash is."""
 
 
@@ -35,8 +42,8 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     crash_folder = experiment_folder.parent / crash
     if not crash_folder.is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
-    switchovers = _costs(experiment_folder, tuple(paths))
-    crashes = _without_stalls(_costs(crash_folder, tuple(paths)))
+    switchovers = _downtimes_of_experiment(experiment_folder, tuple(paths))
+    crashes = _without_stalls(_downtimes_of_experiment(crash_folder, tuple(paths)))
     if not switchovers or not crashes:
         return unknown(f"no outage was measured in {crash if switchovers else recorded.experiment}")
 
@@ -44,26 +51,26 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     crash_ms = median(each.ms for each in crashes)
     percent = round(100 * planned_ms / max(crash_ms, 1), 1)
     summary = f"{planned_ms / 1000:.1f} s (median), {percent:g} % of the {crash_ms / 1000:.1f} s of {crash}"
-    if percent <= bound or planned_ms <= CHEAP_MS:
+    if percent <= bound or planned_ms <= ALWAYS_ALLOWED_MS:
         return Finding("pass", percent, summary)
 
     # The switchover took too long. It fails unless our machine explains that.
-    summary += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
-    allowed_ms = max(crash_ms * bound / 100, CHEAP_MS)
+    summary += f" (allowed: {bound:g} % or {ALWAYS_ALLOWED_MS / 1000:g} s)"
+    allowed_ms = max(crash_ms * bound / 100, ALWAYS_ALLOWED_MS)
     fact = Fact(What.SHARE_OF_CRASH, ms=planned_ms, was_ms=crash_ms, limit_ms=allowed_ms, detail=summary)
-    allowed_on_slow_machine = extended(allowed_ms, median(each.untimed_ms for each in switchovers))
+    allowed_on_slow_machine = extended_bound_ms(allowed_ms, median(each.untimed_ms for each in switchovers))
     if planned_ms <= allowed_on_slow_machine:
         return Finding.of("not timed", percent, fact, "the machine was slow meanwhile")
     slower_half = [each for each in switchovers if each.ms >= planned_ms]
     if all(each.starved for each in slower_half):
-        return Finding("not timed", percent, too_small=True).plus(fact, TOO_SMALL)
+        return Finding("not timed", percent, too_small=True).plus(fact, MACHINE_TOO_SMALL_TEXT)
     if all(each.full_before for each in slower_half):
-        return Finding.of("not timed", percent, fact, FULL)
+        return Finding.of("not timed", percent, fact, CORES_WERE_FULL_TEXT)
     return Finding.of("fail", percent, fact)
 
 
 @dataclass(frozen=True, slots=True)
-class _Cost:
+class _Downtime:
     """The downtime of the worst path in one round, and how much of it does not count."""
 
     ms: float
@@ -80,7 +87,7 @@ class _Cost:
     """The round without its recordings."""
 
 
-def _without_stalls(crashes: list[_Cost]) -> list[_Cost]:
+def _without_stalls(crashes: list[_Downtime]) -> list[_Downtime]:
     """Return the crashes in which our clients were on time. If there are none, subtract the stalls from each.
 
     A stall of our clients lengthens a crash, which would make the planned change look cheap.
@@ -90,19 +97,19 @@ def _without_stalls(crashes: list[_Cost]) -> list[_Cost]:
     return [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
 
 
-def _costs(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
+def _downtimes_of_experiment(experiment: Path, paths: tuple[str, ...]) -> list[_Downtime]:
     """Return the downtime of each round that counts, in the folder of an experiment."""
-    costs = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
-    left_out = superseded(each.outline for each in costs)
-    return [_timed_attempt(each, costs) for each in costs if each.outline.number not in left_out]
+    costs = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _downtime_of_round(folder, paths))]
+    left_out = superseded_round_numbers(each.outline for each in costs)
+    return [_prefer_timed_attempt(each, costs) for each in costs if each.outline.number not in left_out]
 
 
-def _timed_attempt(cost: _Cost, all_costs: list[_Cost]) -> _Cost:
+def _prefer_timed_attempt(cost: _Downtime, all_costs: list[_Downtime]) -> _Downtime:
     """Return an earlier attempt in place of a repeat, if only the repeat's outage fell on a slow machine."""
     repeat = cost.outline
     repeats_an_untimed_round = repeat.settings.get("retimes")
-    # Rounds that an older release recorded lack the rule `held_is_down`, and keep the verdict that they had.
-    if not (repeat.rules.held_is_down and repeats_an_untimed_round and cost.untimed_ms):
+    # Rounds that an older release recorded lack the rule `counts_held_requests`, and keep the verdict that they had.
+    if not (repeat.rules.counts_held_requests and repeats_an_untimed_round and cost.untimed_ms):
         return cost
     for attempt in all_costs:
         original = attempt.outline.repeats or attempt.outline.number
@@ -113,24 +120,26 @@ def _timed_attempt(cost: _Cost, all_costs: list[_Cost]) -> _Cost:
 
 
 @cache
-def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
+def _downtime_of_round(folder: Path, paths: tuple[str, ...]) -> _Downtime | None:
     """Return a round's downtime; None if it was not measured."""
     recorded = load(folder)
-    if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE):
+    if recorded.t0 is None or recorded.why_unusable(HISTORY, TIMELINE):
         return None
-    clients = [recorded.users_of(recorded.named(path))[0] for path in paths]
+    clients = [recorded.clients_for(recorded.fill_placeholders(path))[0] for path in paths]
     outages = [outage_of(client, recorded.t0) for client in clients]
     if not all(outage.failures.recovered for outage in outages):
         return None
-    # With `held_is_down`, operations that hang count as downtime. Without it, only those that fail do.
-    spans_by_path = [outage.spans if recorded.rules.held_is_down else outage.failures.spans for outage in outages]
-    downtime = max((on_the_clock(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
-    return _Cost(
+    # With `counts_held_requests`, operations that hang count as downtime. Without it, only those that fail do.
+    spans_by_path = [
+        outage.spans if recorded.rules.counts_held_requests else outage.failures.spans for outage in outages
+    ]
+    downtime = max((spans_to_clock_ns(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
+    return _Downtime(
         ms=total_ms(downtime),
-        untimed_ms=milliseconds(overlap(untimed(recorded), downtime)),
-        stalled_ms=milliseconds(overlap(stalls(recorded), downtime)),
-        late_clients=bool(disturbance(recorded)),
-        starved=starved(recorded, downtime),
-        full_before=full_before(recorded),
+        untimed_ms=ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), downtime)),
+        stalled_ms=ns_to_ms(ns_in_common(client_stalls(recorded), downtime)),
+        late_clients=bool(describe_disturbance(recorded)),
+        starved=had_no_idle_cpu(recorded, downtime),
+        full_before=cores_full_before_fault(recorded),
         outline=recorded.outline(),
     )

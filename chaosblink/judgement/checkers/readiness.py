@@ -3,23 +3,24 @@
 A round reads the servers twice: before its fault, and once service is back (`recording.readiness`). Each reading has:
 
 - the status of every conformance rule, such as "a standby can be promoted". `rules_still_hold` compares these.
-- the size of every store. `vanished` compares these, because the final reads cover only our own writes.
+- the size of every store. `stores_that_lost_most_data` compares these, because the final reads cover only our own
+  writes.
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import READINESS
 from chaosblink.recording.readiness import Readiness, Size
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
 
-CHECKER = "rules_still_hold"
+RULES_CHECKER = "rules_still_hold"
 """The name by which promises refer to the checker below."""
-_FEWEST_KEYS = 100
+_MIN_KEYS = 100
 """Below this many keys, ordinary use may halve a store."""
 
 
@@ -37,7 +38,7 @@ def rules_still_hold(recorded: Round, bound: float) -> Finding:
     if doubts := rules_in_doubt(readiness):
         return unknown("; ".join(f"{result.rule} could not be checked both times: {result.why}" for result in doubts))
     if readiness.unsettled:
-        return Finding("not run", None, f"{names(readiness.unsettled)} did not become redundant again")
+        return Finding("not run", None, f"{join_names(readiness.unsettled)} did not become redundant again")
 
     holding = [result for result in readiness.after.rules if result.status == PASS]
     if holding:
@@ -50,12 +51,12 @@ def rules_still_hold(recorded: Round, bound: float) -> Finding:
 
 def broken_rules(readiness: Readiness) -> list[RuleResult]:
     """Return the rules that held before the fault, and fail after it."""
-    return [after for before, after in _compared(readiness) if before == PASS and after.status == FAIL]
+    return [after for before, after in _pair_readings(readiness) if before == PASS and after.status == FAIL]
 
 
 def rules_in_doubt(readiness: Readiness) -> list[RuleResult]:
     """Return the rules that the fault may have broken, but for which one of the two readings has no answer."""
-    return [after for before, after in _compared(readiness) if _lacks_an_answer(before, after)]
+    return [after for before, after in _pair_readings(readiness) if _lacks_an_answer(before, after)]
 
 
 def _lacks_an_answer(status_before: str, after: RuleResult) -> bool:
@@ -73,7 +74,7 @@ class _Comparison(NamedTuple):
     after: RuleResult
 
 
-def _compared(readiness: Readiness) -> list[_Comparison]:
+def _pair_readings(readiness: Readiness) -> list[_Comparison]:
     """Pair each rule's result after the fault with its status before it."""
     before = {result.rule: result.status for result in readiness.before.rules}
     comparisons = []
@@ -87,7 +88,7 @@ def _compared(readiness: Readiness) -> list[_Comparison]:
     return comparisons
 
 
-def vanished(recorded: Round, *, beyond_turnover: bool = False) -> dict[str, str]:
+def stores_that_lost_most_data(recorded: Round, *, beyond_turnover: bool = False) -> dict[str, str]:
     """Return a clause for each store that has lost most of its data in a round, unless that was on purpose.
 
     A store's turnover is the data that ordinary use may remove, such as caches and queues. With `beyond_turnover`, a
@@ -110,7 +111,7 @@ def is_mostly_gone(before: Size, after: Size) -> bool:
     if before.keys is None or after.keys is None:
         return 2 * after.bytes < before.bytes
     lasting_keys = before.keys - before.expiring
-    return lasting_keys >= _FEWEST_KEYS and 2 * after.keys < lasting_keys
+    return lasting_keys >= _MIN_KEYS and 2 * after.keys < lasting_keys
 
 
 def has_vanished(before: Size, after: Size) -> bool:

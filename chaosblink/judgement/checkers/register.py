@@ -11,7 +11,7 @@ from math import inf
 from operator import attrgetter
 from typing import NamedTuple
 
-MOST = 1_000_000
+MAX_ACCESSES = 1_000_000
 """The most accesses in one history, which limits memory use. A longer history is undecided."""
 
 
@@ -32,7 +32,7 @@ class Access(NamedTuple):
     end: float = inf
 
 
-class _Held(NamedTuple):
+class _HeldValue(NamedTuple):
     """Accesses to one value, which show that the key held it from the end of `first` to the start of `last`."""
 
     write: Access
@@ -40,23 +40,23 @@ class _Held(NamedTuple):
     last: Access
 
 
-def contradiction(accesses: Iterable[Access], initial: str = "") -> list[Access]:
+def find_contradiction(accesses: Iterable[Access], initial: str = "") -> list[Access]:
     """Return a minimal set of accesses to one key that no order explains; empty if there is an order.
 
     Every key begins with the value `initial`. Raise Undecided if a value is written twice, or if there are more than
-    MOST accesses.
+    MAX_ACCESSES accesses.
     """
     keys: dict[str, list[Access]] = {}
     for number, access in enumerate(accesses):
-        if number == MOST:
-            raise Undecided(f"there are more than {MOST} reads and writes")
+        if number == MAX_ACCESSES:
+            raise Undecided(f"there are more than {MAX_ACCESSES} reads and writes")
         keys.setdefault(access.key, []).append(access)
     undecided = None
     for key, history in keys.items():
         try:
             initial_write = Access(key, initial, writes=True, start=-inf, end=-inf)
-            if conflict := _conflict([initial_write, *history]):
-                return [access for access in _smallest(conflict) if access.end > -inf]  # without the initial write
+            if conflict := _find_conflict([initial_write, *history]):
+                return [access for access in _minimize(conflict) if access.end > -inf]  # without the initial write
         except Undecided as error:  # another key may still decide
             undecided = error
     if undecided:
@@ -64,7 +64,7 @@ def contradiction(accesses: Iterable[Access], initial: str = "") -> list[Access]
     return []
 
 
-def _conflict(history: list[Access]) -> list[Access]:
+def _find_conflict(history: list[Access]) -> list[Access]:
     """Return accesses to one key that contradict each other; empty if there are none.
 
     In a valid order, all accesses to one value come before all accesses to the next. Value A precedes value B if an
@@ -81,7 +81,7 @@ def _conflict(history: list[Access]) -> list[Access]:
     for access in sorted(history, key=attrgetter("end")):
         first_to_end.setdefault(access.value, access)
 
-    previous: _Held | None = None
+    previous: _HeldValue | None = None
     for value, first in first_to_end.items():
         last = last_to_start[value]
         write = writes.get(value)
@@ -92,15 +92,15 @@ def _conflict(history: list[Access]) -> list[Access]:
         if previous and previous.last.start > first.end and last.start > previous.first.end:
             return [previous.write, previous.first, previous.last, write, first, last]  # each precedes the other
         if last.start > first.end:
-            previous = _Held(write, first, last)
+            previous = _HeldValue(write, first, last)
     return []
 
 
-def _smallest(part: list[Access]) -> list[Access]:
+def _minimize(part: list[Access]) -> list[Access]:
     """Drop the accesses that the contradiction does not need. Dropping a write also drops the reads of its value."""
     part = list(dict.fromkeys(part))
     for access in part:
         rest = [each for each in part if each != access and not (access.writes and each.value == access.value)]
-        if rest and _conflict(rest):
-            return _smallest(rest)
+        if rest and _find_conflict(rest):
+            return _minimize(rest)
     return part

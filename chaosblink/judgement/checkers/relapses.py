@@ -2,7 +2,8 @@
 
 A client counts as recovered after a *window* of about 50 good operations in a row (3 to 10 s), and such failures leave
 room for that. One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So the
-running round keeps watching while `doubts` gives a reason. If it gives up, `lasting` names the clients that still fail.
+running round keeps watching while `reasons_to_keep_watching` gives a reason. If it gives up, `lasting_relapses` names
+the clients that still fail.
 
 `begun` is when the fault began, and `since` is when the clients had recovered (both in ns). A path that begins with
 USER_PATH_PREFIX sends requests to the user's own application.
@@ -16,25 +17,26 @@ from itertools import dropwhile, takewhile
 from typing import Final
 
 from chaosblink.history import USER_PATH_PREFIX, Operation
-from chaosblink.judgement.checkers.failures import commonest_errors
-from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, covered, joined
+from chaosblink.judgement.checkers.failures import errors_as_suffix
+from chaosblink.judgement.checkers.spans import merge_spans, ns_covered_by
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
 from chaosblink.recording.clients import TOO_SLOW, Client
 
 IN_DOUBT_SINCE: Final = "in_doubt_since"
 """In round.json, if the run watched for as long as it may: from when (ns) failures count as relapses."""
-WATCH_S = 90.0
+MAX_EXTRA_WATCH_S = 90.0
 """The most seconds that a round goes on because of a doubt."""
-LASTING = 3
+MIN_LASTING_RELAPSES = 3
 """This many separate relapses with the same reason are no accident."""
-GAPS = 3
+QUIET_GAPS = 3
 """Relapses have ceased once none has come for this many times their average gap, and for at least 10 s."""
-AFTER_A_STRAY_NS = 3 * LONGEST_NS
+MAX_WAIT_FOR_SECOND_NS = 3 * MAX_WINDOW_NS
 """The longest wait for a second relapse (30 s)."""
-QUIET_NS = 6 * LONGEST_NS
+MAX_WAIT_NS = 6 * MAX_WINDOW_NS
 """The longest wait for any further relapse (60 s)."""
-IN_A_ROW = 100
+MIN_GOOD_REQUESTS = 100
 """An application must answer this many requests after its last failure, so that up to 100 workers each get one."""
-LATE_NS = 1_000_000_000
+SLOW_FAILURE_NS = 1_000_000_000
 """A bad operation that takes this long may be the work of a busy machine."""
 
 
@@ -50,19 +52,23 @@ class Relapses:
     def __str__(self) -> str:
         later = [op for op in self.client.operations if op.start > self.since]
         seconds = (later[-1].end - self.since) / 1e9
-        errors = commonest_errors(self.failures)
+        errors = errors_as_suffix(self.failures)
         share = f"{len(self.failures)} of {len(later)} operations in the {seconds:.0f} s after its recovery"
         return f"{self.client.title} failed as it did not before the fault, in {share}{errors}"
 
 
-def lasting(clients: Collection[Client], begun: int, since: int) -> dict[str, str]:
+def lasting_relapses(clients: Collection[Client], begun: int, since: int) -> dict[str, str]:
     """Return a sentence for each path whose relapses after `since` keep coming. The fault began at `begun` (ns)."""
-    return {each.client.path: str(each) for each in _unceased(clients, begun, since) if each.times >= LASTING}
+    return {
+        each.client.path: str(each)
+        for each in _ongoing_relapses(clients, begun, since)
+        if each.times >= MIN_LASTING_RELAPSES
+    }
 
 
-def doubts(clients: Collection[Client], begun: int, since: int) -> list[str]:
+def reasons_to_keep_watching(clients: Collection[Client], begun: int, since: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
-    reasons = [str(relapses) for relapses in _unceased(clients, begun, since)]
+    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, begun, since)]
     for client in clients:
         probes_an_application = client.path.startswith(USER_PATH_PREFIX) and client.is_prober
         if probes_an_application and (why := _too_few_good_requests(client, begun)):
@@ -76,27 +82,27 @@ def _too_few_good_requests(client: Client, begun: int) -> str:
     good_newest_first = list(takewhile(lambda op: op.outcome == "ok" or op.reason == TOO_SLOW, reversed(after)))
     count = len(good_newest_first)
     never_failed = count == len(after)
-    if never_failed or count >= IN_A_ROW:
+    if never_failed or count >= MIN_GOOD_REQUESTS:
         return ""
-    if good_newest_first and good_newest_first[0].end - good_newest_first[-1].start > QUIET_NS:
+    if good_newest_first and good_newest_first[0].end - good_newest_first[-1].start > MAX_WAIT_NS:
         return ""
     return f"{client.title} has had only {count} good requests since its last failure"
 
 
-def _unceased(clients: Collection[Client], begun: int, since: int) -> Iterator[Relapses]:
+def _ongoing_relapses(clients: Collection[Client], begun: int, since: int) -> Iterator[Relapses]:
     """Yield each client's failures after `since` that have a new reason, and have not ceased."""
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > since]
     # Timeouts of our own clients point to a busy machine. Servers then time out on each other too, so any failure in
     # that time is explained. Timeouts of the user's application explain nothing, because it may hang by itself.
-    late = (op for op in bad if op.end - op.start >= LATE_NS and not op.path.startswith(USER_PATH_PREFIX))
-    busy = joined((op.start, op.end + SHORTEST_NS) for op in late)
+    late = (op for op in bad if op.end - op.start >= SLOW_FAILURE_NS and not op.path.startswith(USER_PATH_PREFIX))
+    busy = merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in late)
     for client in clients:
         after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)
         old_reasons = {TOO_SLOW, *(op.reason for op in after_start_up if op.end <= begun and op.outcome != "ok")}
-        unexplained = [op for op in bad if op.path == client.path and not covered(busy, op.start, op.end + 1)]
+        unexplained = [op for op in bad if op.path == client.path and not ns_covered_by(busy, op.start, op.end + 1)]
         for reason in sorted({op.reason for op in unexplained} - old_reasons):
             failures = [op for op in unexplained if op.reason == reason]
-            occasions = joined(((op.start, op.start) for op in failures), gap_ns=SHORTEST_NS)
+            occasions = merge_spans(((op.start, op.start) for op in failures), gap_ns=MIN_WINDOW_NS)
             relapses = Relapses(client, failures, times=len(occasions), since=since)
             if not _have_ceased(relapses):
                 yield relapses
@@ -106,7 +112,7 @@ def _have_ceased(relapses: Relapses) -> bool:
     """Return whether the client has been free of these failures for long enough."""
     last_failure = relapses.failures[-1].start
     quiet_ns = relapses.client.operations[-1].start - last_failure
-    several_gaps_ns = GAPS * (last_failure - relapses.since) / relapses.times
-    longest_wait_ns = QUIET_NS if relapses.times > 1 else AFTER_A_STRAY_NS
+    several_gaps_ns = QUIET_GAPS * (last_failure - relapses.since) / relapses.times
+    longest_wait_ns = MAX_WAIT_NS if relapses.times > 1 else MAX_WAIT_FOR_SECOND_NS
     needed_ns = min(several_gaps_ns, longest_wait_ns)
-    return quiet_ns >= max(needed_ns, LONGEST_NS)
+    return quiet_ns >= max(needed_ns, MAX_WINDOW_NS)

@@ -10,10 +10,10 @@ from collections.abc import Iterable
 from chaosblink.recording.files import HISTORY
 from chaosblink.recording.rounds import T0, Round
 
-__all__ = ["HISTORY", "T0", "Round", "superseded"]
+__all__ = ["HISTORY", "T0", "Round", "superseded_round_numbers"]
 
 
-def superseded(attempts: Iterable[Round]) -> set[int]:
+def superseded_round_numbers(attempts: Iterable[Round]) -> set[int]:
     """Return the numbers of an experiment's rounds whose times say nothing about the platform.
 
     Either its recording is incomplete, because one of our processes died or our disk was full (`own_trouble` in

@@ -16,35 +16,35 @@ from typing import Final
 
 from chaosblink.history import LOCUST_PATH
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import Span, covered, joined
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
 from chaosblink.recording.files import ARRIVALS
 
-LOCUST_RATE: Final = "locust_rate"
+LOCUST_RATE_KEY: Final = "locust_rate"
 """The key in round.json for the requests a second that Locust had to send."""
-LEAST_SHARE = 0.8
+MIN_SENT_SHARE = 0.8
 """A round counts if Locust sent this share of its load."""
-WAITS_NS = 1_000_000_000
+SLOW_REQUEST_NS = 1_000_000_000
 """A request that takes longer holds back the rest of its visit."""
 VISIT_NS = 3_000_000_000
 """How long a visit lasts. The load needs as long to reach its rate, at its start and after an outage."""
 
 
-def shortfall(recorded: Round) -> str:
+def describe_load_shortfall(recorded: Round) -> str:
     """Say how much of its load Locust sent if that was too little; otherwise return nothing."""
-    if not (rate := recorded.settings.get(LOCUST_RATE)) or LOCUST_PATH not in recorded.clients:
+    if not (rate := recorded.settings.get(LOCUST_RATE_KEY)) or LOCUST_PATH not in recorded.clients:
         return ""
     if not recorded.arrivals:
         return "Locust recorded no arriving people, so its load is not proven"
     share = min(_share_of_people(recorded), _share_of_requests(recorded, rate))
-    if share >= LEAST_SHARE:
+    if share >= MIN_SENT_SHARE:
         return ""
     return (
         f"Locust sent only {int(100 * share)} % of its {round(rate, 1):g} requests a second "
-        f"({100 * LEAST_SHARE:g} % needed): give it more CPU, or choose a lower --load"
+        f"({100 * MIN_SENT_SHARE:g} % needed): give it more CPU, or choose a lower --load"
     )
 
 
-def missing_arrivals(recorded: Round) -> str:
+def describe_missing_arrivals(recorded: Round) -> str:
     """Say for how long Locust's requests were recorded but not its people; nothing if a visit explains that time."""
     if not recorded.arrivals or LOCUST_PATH not in recorded.clients:
         return ""
@@ -65,12 +65,12 @@ def _longest_time_without_visits(recorded: Round, sent: list[int]) -> int:
     """Return the longest time (ns) in which requests were sent, at these sorted times, but no visit was recorded."""
     visits = [(each.due, each.end) for each in recorded.arrivals]
     edges = [(sent[0], sent[0]), (sent[-1], sent[-1])]  # these empty spans reveal a gap at either end
-    held_back = _held_back(recorded)
+    held_back = _held_back_spans(recorded)
     longest = 0
-    for (_, gap_start), (gap_end, _) in pairwise(joined(visits + edges)):
+    for (_, gap_start), (gap_end, _) in pairwise(merge_spans(visits + edges)):
         if in_gap := sent[bisect_left(sent, gap_start) : bisect_right(sent, gap_end)]:
             first, last = in_gap[0], in_gap[-1]
-            longest = max(longest, last - first - covered(held_back, first, last))
+            longest = max(longest, last - first - ns_covered_by(held_back, first, last))
     return longest
 
 
@@ -84,14 +84,14 @@ def _share_of_requests(recorded: Round, rate: float) -> float:
     requests = recorded.clients[LOCUST_PATH].operations
     start = requests[0].start + VISIT_NS  # the load has reached its rate by then
     end = requests[-1].start
-    unhindered_ns = end - start - covered(_held_back(recorded), start, end)
+    unhindered_ns = end - start - ns_covered_by(_held_back_spans(recorded), start, end)
     due = rate * unhindered_ns / 1e9
     return len(requests) / due if due > 0 else 1.0
 
 
-def _held_back(recorded: Round) -> list[Span]:
+def _held_back_spans(recorded: Round) -> list[Span]:
     """Return the times in which the platform kept Locust from sending at its rate."""
     requests = recorded.clients[LOCUST_PATH].operations
-    spans = [(op.start, op.end) for op in requests if op.outcome != "ok" or op.end - op.start > WAITS_NS]
+    spans = [(op.start, op.end) for op in requests if op.outcome != "ok" or op.end - op.start > SLOW_REQUEST_NS]
     spans += [(each.due, each.end) for each in recorded.arrivals if each.tries > 1 or each.outcome == "crowded"]
-    return joined((start, end + VISIT_NS) for start, end in spans)
+    return merge_spans((start, end + VISIT_NS) for start, end in spans)

@@ -5,7 +5,7 @@ The round has tried each of them after the recovery. An outcome of `fail` means 
 
 from __future__ import annotations
 
-from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import SESSIONS
@@ -21,10 +21,10 @@ def check(recorded: Round, bound: float) -> Finding:
         return unknown("there was no login before the fault")
     wrong = [f"{each.id} ({each.reason})" for each in recorded.sessions if each.outcome == "fail"]
     if len(wrong) > bound:
-        return Finding.of("fail", len(wrong), Fact(What.WRONG_SESSIONS, count=len(wrong), detail=names(wrong)))
+        return Finding.of("fail", len(wrong), Fact(What.WRONG_SESSIONS, count=len(wrong), detail=join_names(wrong)))
     undecided = [each for each in recorded.sessions if each.outcome == "unknown"]
     if unanswered := [f"{each.id} ({each.reason})" for each in undecided if not each.reason.startswith(OWN_RULE)]:
-        return unknown(f"no answer: {names(unanswered)}")
+        return unknown(f"no answer: {join_names(unanswered)}")
     if undecided:
         return Finding("not run", None, undecided[0].reason.removeprefix(OWN_RULE))
     # Each check's `path` names the login that it belongs to. The check of a replaced token belongs to none.

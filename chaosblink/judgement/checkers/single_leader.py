@@ -11,17 +11,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations, groupby
 
-from chaosblink.history import PATIENT_KINDS, Operation, client_kind_of, store_of
-from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
-from chaosblink.judgement.checkers.facts import NAMED, Fact, What, names
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers
-from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.recording.files import HISTORY, PATIENT, TIMELINE
+from chaosblink.history import Operation, store_of
+from chaosblink.judgement.checkers.facts import MAX_NAMES, Fact, What, join_names
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
+from chaosblink.judgement.checkers.leaders import StoreLeadership, leadership_of
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.server_copies import describe_idle_patient_paths, skips_replica_wait
+from chaosblink.judgement.checkers.terms import Term
+from chaosblink.recording.files import HISTORY, PATIENT_WRITES, TIMELINE
 
 
 @dataclass(frozen=True, slots=True)
-class Overlap:
+class LateWrites:
     """Acknowledgements by `old` that certainly took effect after `new` had acknowledged `first`."""
 
     old: str
@@ -34,16 +35,16 @@ class Overlap:
     @property
     def fact(self) -> Fact:
         """The overlap as fields."""
-        after = milliseconds(self.late[-1].start - self.first.end)
+        after = ns_to_ms(self.late[-1].start - self.first.end)
         return Fact(What.TWO_LEADERS, server=self.old, other=self.new, count=len(self.late), ms=after)
 
     def __str__(self) -> str:
         again = "again later, so either both led at once or the lead went back and forth"
         kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
-        return f"{self.fact}, {kind}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
+        return f"{self.fact}, {kind}: {join_names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
-@checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders", needs_servers=True)
+@checks(HISTORY, PATIENT_WRITES, TIMELINE, wrong_data="two leaders", needs_servers=True)
 def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     """Check that a replaced leader acknowledged at most `bound` writes to the store under fault.
 
@@ -55,49 +56,52 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
 
     Plain writes do not count if the round also has confirmed ones, because a thawed master acknowledges and loses them.
     """
-    found = one_at_a_time(recorded, peers(recorded), bound, may_return=changes > 1)
-    idle = idle_patient_paths(recorded, recorded.store)
+    found = judge_single_leader(recorded, leadership_of(recorded), bound, may_return=changes > 1)
+    idle = describe_idle_patient_paths(recorded, recorded.store)
     return unknown("; ".join(idle)) if idle and found.verdict == "pass" else found
 
 
-def one_at_a_time(recorded: Round, group: Peers, bound: float, may_return: bool) -> Finding:
+def judge_single_leader(recorded: Round, group: StoreLeadership, bound: float, may_return: bool) -> Finding:
     """Judge the acknowledgements of one store as `check` does; unknown if no client could have noticed two leaders."""
-    overlaps = _overlaps(group.terms, may_return)
+    overlaps = _find_late_writes(group.terms, may_return)
     late_writes = len({op for overlap in overlaps for op in overlap.late})
     if late_writes > bound:
-        shown = overlaps[:NAMED]
+        shown = overlaps[:MAX_NAMES]
         return Finding("fail", late_writes, "; ".join(map(str, shown)), facts=[each.fact for each in shown])
-    if gap := next(_gaps(recorded, group), ""):
+    if gap := next(_gaps_in_evidence(recorded, group), ""):
         return unknown(gap)
     leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]
     acknowledged = sum(len(term.confirmed) for term in group.terms)
-    parts = [f"{acknowledged} writes acknowledged; leaders in order: {names(leaders)}", *map(str, group.at_once)]
+    parts = [
+        f"{acknowledged} writes acknowledged; leaders in order: {join_names(leaders)}",
+        *map(str, group.two_leader_periods),
+    ]
     return Finding("pass", late_writes, "; ".join(parts))
 
 
-def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
+def _gaps_in_evidence(recorded: Round, group: StoreLeadership) -> Iterator[str]:
     """Yield each reason why the acknowledgements cannot show that only one server accepted writes."""
     if not group.writes:
         yield f"no write to {group.store} was acknowledged"
-    if nameless := sum(not is_plain(op) for op in group.nameless):
+    if nameless := sum(not skips_replica_wait(op) for op in group.writes_without_server):
         yield f"{nameless} of {len(group.writes)} acknowledgements do not say which server gave them"
     if not any(op.start > (recorded.t0 or 0) for op in group.writes):
         yield f"no write to {group.store} was acknowledged after the fault"
     has_patient_writer = any(store_of(op.path) == group.store for op in recorded.patient)
-    for two_leaders in group.at_once:  # each is a time in which two servers claimed to lead
+    for two_leaders in group.two_leader_periods:  # each is a time in which two servers claimed to lead
         applications_lost_writes = two_leaders.lost_through_paths
         if applications_lost_writes and not two_leaders.old_writes:
             yield f"{two_leaders.old} may have accepted writes that we did not see: {two_leaders}"
-        confirmed_by_old = [op for op in two_leaders.old_writes if not is_plain(op)]
+        confirmed_by_old = [op for op in two_leaders.old_writes if not skips_replica_wait(op)]
         if confirmed_by_old and not group.refused_after(two_leaders.new, confirmed_by_old[-1].end):
             yield f"{two_leaders}; we do not know whether both would accept writes at once"
         elif not confirmed_by_old and not has_patient_writer:
             yield f"{two_leaders}; no client stayed with {two_leaders.old} to try it"
-    if why := group.unheard(recorded.settings.get("victims", [])):
+    if why := group.why_final_roles_unknown(recorded.settings.get("victims", [])):
         yield why
 
 
-def _overlaps(terms: list[Term], may_return: bool) -> list[Overlap]:
+def _find_late_writes(terms: list[Term], may_return: bool) -> list[LateWrites]:
     """Return the pairs of terms in which a leader confirmed writes after its successor's first one.
 
     With `may_return`, writes after the successor's last one do not count, because the lead may have returned.
@@ -113,55 +117,5 @@ def _overlaps(terms: list[Term], may_return: bool) -> list[Overlap]:
             late = [op for op in late if op.end < last_of_new.start]
         if late and old.server != new.server:
             interleaved = last_of_new.start > late[0].end
-            overlaps.append(Overlap(old.server, new.server, first_of_new, late, interleaved))
+            overlaps.append(LateWrites(old.server, new.server, first_of_new, late, interleaved))
     return overlaps
-
-
-ASKED = 10
-"""The fewest writes that clients must try while there is no majority. Fewer prove nothing."""
-
-
-@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="writes that had to be refused")
-def no_majority(recorded: Round, bound: float) -> Finding:
-    """Check that at most `bound` writes were acknowledged while the store had no majority.
-
-    That time begins when the last victim dies. It ends when the first victim answers again, because it may then vote.
-    """
-    gone = _last_death(recorded)
-    if gone is None:
-        return unknown("it was not recorded when each victim died")
-    back = _first_return(recorded, gone)
-    if back is None:
-        return unknown("no victim was recorded as down and then up again")
-    gone += recorded.unsure  # the time of a death is only known to within this many ns
-    writes = [op for op in recorded.probed if store_of(op.path) == recorded.store]
-    meanwhile = [op for op in writes if op.start > gone and op.end < back]
-    acknowledged = [op.id for op in meanwhile if op.outcome == "ok"]
-    window = milliseconds(back - gone)
-    if len(acknowledged) > bound:
-        fact = Fact(What.NO_MAJORITY, count=len(acknowledged), ms=window, ids=acknowledged)
-        return Finding.of("fail", len(acknowledged), fact)
-    tried = sum(gone < op.start < back for op in writes if client_kind_of(op.path) not in PATIENT_KINDS)
-    if tried < ASKED:
-        return unknown(f"only {tried} writes were tried in the {window:g} ms without a majority ({ASKED} needed)")
-    return Finding("pass", len(acknowledged), f"{tried} writes tried in {window:g} ms without a majority")
-
-
-def _last_death(recorded: Round) -> int | None:
-    """Return when the last victim was gone (ns)."""
-    times = [entry.get("gone_at") for entry in recorded.proof.get("victims", [])]
-    return max(times) if times and None not in times else None
-
-
-def _first_return(recorded: Round, gone: int) -> int | None:
-    """Return when a silent victim answered again (ns): the earliest possible moment of that answer."""
-    away: set[str] = set()
-    for event in recorded.events:
-        data = event.data
-        if event.kind != "role" or data["instance"] not in recorded.settings.get("victims", []) or event.at <= gone:
-            continue
-        if not data["role"]:
-            away.add(str(data["instance"]))
-        elif data["instance"] in away:
-            return asked(event)
-    return None

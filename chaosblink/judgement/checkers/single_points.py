@@ -11,42 +11,42 @@ from dataclasses import replace
 
 from chaosblink.history import STILL_AWAY_EVENT
 from chaosblink.judgement.checkers import proof, service, unaided
-from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import Fact, names
+from chaosblink.judgement.checkers.coverage import why_too_few_operations
+from chaosblink.judgement.checkers.facts import Fact, join_names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.windows import FEWEST
+from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS
 from chaosblink.recording.clients import Client
-from chaosblink.recording.files import APPLICATIONS, HISTORY, HOLD, TIMELINE
+from chaosblink.recording.files import HISTORY, HOLD, STOCK_WRITES, TIMELINE
 
 
-@checks(HISTORY, APPLICATIONS, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
+@checks(HISTORY, STOCK_WRITES, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
 def served_without(recorded: Round, bound: float, accepted: bool = False) -> Finding:
     """Check that at most `bound` clients had no service, or kept failing, when the fault was undone.
 
     With `accepted`, any number of them passes. The finding has a figure only if the round shows the effect of losing
     the victims. A figure of 0 means that they are not a single point of failure.
     """
-    if why := next(_gaps(recorded), ""):
+    if why := next(_gaps_in_evidence(recorded), ""):
         return unknown(why)
     assert recorded.undone_at is not None
     finding = unaided.recovers_unaided(recorded, bound=0)  # its figure counts the clients without any service
-    clients_at_undo = [service.until(each, recorded.undone_at) for each in recorded.clients.values()]
+    clients_at_undo = [service.client_until(each, recorded.undone_at) for each in recorded.clients.values()]
     if finding.verdict != "fail":
-        errors = [fact for client in clients_at_undo if (fact := _failing(client))]
+        errors = [fact for client in clients_at_undo if (fact := _recent_errors(client))]
         if errors:
-            why = f"at the end of the fault, {names([str(fact) for fact in errors])}"
+            why = f"at the end of the fault, {join_names([str(fact) for fact in errors])}"
             finding = Finding("fail", len(errors), why, facts=errors)
 
     if affected_clients := finding.measured:
         is_allowed = accepted or affected_clients <= bound
         return replace(finding, verdict="pass") if is_allowed else finding
-    if doubts := [why for client in clients_at_undo if (why := _doubt(recorded, client))]:
-        return unknown(f"at the end of the fault, {names(doubts)}")
+    if doubts := [why for client in clients_at_undo if (why := _why_service_is_unproven(recorded, client))]:
+        return unknown(f"at the end of the fault, {join_names(doubts)}")
     return finding
 
 
-def _gaps(recorded: Round) -> Iterator[str]:
+def _gaps_in_evidence(recorded: Round) -> Iterator[str]:
     """Yield each reason why the round proves nothing, such as victims that returned early or bad service beforehand."""
     fault_hit = proof.check(recorded, bound=0)
     if fault_hit.verdict != "pass":
@@ -55,10 +55,10 @@ def _gaps(recorded: Round) -> Iterator[str]:
     # At the end of the planned time, the experiment records which victims are still away.
     still_away = next((event.data for event in recorded.events if event.kind == STILL_AWAY_EVENT), None)
     undone_at = recorded.undone_at
-    if still_away is None or undone_at is None or undone_at - recorded.hit_at < still_away["planned_s"] * 1e9:
+    if still_away is None or undone_at is None or undone_at - recorded.fault_at < still_away["planned_s"] * 1e9:
         yield "the fault did not last as long as planned"
     elif back := [name for name in recorded.settings["victims"] if name not in still_away["victims"]]:
-        yield f"{names(back)} returned before we undid the fault"
+        yield f"{join_names(back)} returned before we undid the fault"
 
     undone_cleanly = proof.residue(recorded, bound=0)  # it also finds a victim that was restarted
     if undone_cleanly.verdict != "pass":
@@ -66,16 +66,18 @@ def _gaps(recorded: Round) -> Iterator[str]:
     if not recorded.clients:
         yield "no client was recorded"
     for client in recorded.clients.values():
-        if why := service.failing(service.until(client, service.fault_begun(recorded))):
+        if why := service.errors_in_last_window(service.client_until(client, service.injection_start(recorded))):
             yield f"before the fault, {why}"
 
 
-def _failing(client: Client) -> Fact | None:
+def _recent_errors(client: Client) -> Fact | None:
     """Return why a client still fails now and then, as it does if a load balancer keeps trying a dead server."""
-    failed_lately = any(op.outcome != "ok" for op in client.operations[-FEWEST:])
-    return service.failing(client) if failed_lately else None
+    failed_lately = any(op.outcome != "ok" for op in client.operations[-MIN_GOOD_OPERATIONS:])
+    return service.errors_in_last_window(client) if failed_lately else None
 
 
-def _doubt(recorded: Round, client: Client) -> str:
+def _why_service_is_unproven(recorded: Round, client: Client) -> str:
     """Return why a client's good service is unproven: it had errors until shortly before, or too few operations."""
-    return str(service.failing(client) or too_thin(recorded, client.path, recorded.hit_at))
+    return str(
+        service.errors_in_last_window(client) or why_too_few_operations(recorded, client.path, recorded.fault_at)
+    )

@@ -13,32 +13,34 @@ from itertools import groupby
 from statistics import fmean, median
 
 from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
-from chaosblink.judgement.checkers.coverage import about_others, stalls
+from chaosblink.judgement.checkers.late_clients import client_stalls
 from chaosblink.judgement.checkers.machine import REFERENCE_US
+from chaosblink.judgement.checkers.other_programs import is_others_cpu_sample
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import fault_begun
-from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered, joined
+from chaosblink.judgement.checkers.service import injection_start
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
+from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS
 
-SLOW, SLOW_IN_A_POD = 2.2, 1.5
+SLOW_FACTOR, SLOW_FACTOR_IN_POD = 2.2, 1.5
 """The slowness from which a machine is slow. A pod cannot see other programs, not even Kubernetes itself."""
-SMOOTHED_NS = 5_000_000_000
+SMOOTHING_NS = 5_000_000_000
 """Slowness is the median over this time, because a shared core changes its speed from one sample to the next."""
-DRAINS_NS = 5_000_000_000
+QUEUE_DRAIN_NS = 5_000_000_000
 """A slow stretch ends this long after the machine is quick again: queued operations last up to their deadline."""
-BRIEFEST_NS = 3_000_000_000
+MIN_STRETCH_NS = 3_000_000_000
 """A briefer slowness does not count: a server's start can slow down the fixed task for as long."""
-FEWEST_SAMPLES = 3
+MIN_SAMPLES = 3
 """With fewer samples, a time counts as not measured."""
-MOST_TAKEN = 0.9
+MAX_TAKEN_SHARE = 0.9
 """The largest share of the CPU that counts as taken, so that the slowness stays finite."""
-MOST_LATE = 2
+MAX_BOUND_FACTOR = 2
 """A slow machine excuses up to this multiple of a bound."""
-NO_IDLE = 0.05
+NO_IDLE_SHARE = 0.05
 """A machine has no idle CPU while its cores are idle for less than this share of the time."""
-TOO_SMALL = "this machine is too small: it was slow and had no idle CPU"
-SPARE_SHARE = 0.15
+MACHINE_TOO_SMALL_TEXT = "this machine is too small: it was slow and had no idle CPU"
+MIN_SPARE_SHARE = 0.15
 """Cores are full if they are idle for less than this share of the time. A failover then has to wait for them."""
-FULL = "this machine's cores were full before the fault"
+CORES_WERE_FULL_TEXT = "this machine's cores were full before the fault"
 
 
 class Slowness:
@@ -53,7 +55,7 @@ class Slowness:
         """The time (ns) of each sample, and the task's duration as a multiple of that on the reference machine."""
         self._taken: list[tuple[int, float]] = []
         """The time (ns) of each sample, and the share of the CPU that other programs or a hypervisor took."""
-        self.limit = SLOW
+        self.limit = SLOW_FACTOR
         """From here on, this machine is slow."""
         for event in events:
             self.add(event)
@@ -62,18 +64,18 @@ class Slowness:
         """Take in the next event of a timeline, if it is about the machine."""
         if event.kind == MACHINE_EVENT:
             self._paces.append((event.at, event.data["work_us"] / REFERENCE_US))
-        elif about_others(event):
+        elif is_others_cpu_sample(event):
             self._taken.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
         if event.kind == STOLEN_CPU_EVENT:  # only an observer in a pod records these
-            self.limit = SLOW_IN_A_POD
+            self.limit = SLOW_FACTOR_IN_POD
 
     def between(self, start: int, end: int) -> float:
         """Return the slowness in this time (ns); 0 if it was not measured."""
-        paces = _within(self._paces, start, end)
-        taken = _within(self._taken, start, end)
-        if len(paces) < FEWEST_SAMPLES:
+        paces = _values_between(self._paces, start, end)
+        taken = _values_between(self._taken, start, end)
+        if len(paces) < MIN_SAMPLES:
             return 0.0
-        share_left = 1 - min(MOST_TAKEN, fmean(taken or [0]))
+        share_left = 1 - min(MAX_TAKEN_SHARE, fmean(taken or [0]))
         return median(paces) / share_left
 
     def is_slow(self, start: int, end: int) -> bool:
@@ -82,24 +84,24 @@ class Slowness:
 
     def curve(self) -> list[tuple[int, float]]:
         """Return the slowness around each sample."""
-        return [(at, self.between(at - SMOOTHED_NS // 2, at + SMOOTHED_NS // 2)) for at, _ in self._paces]
+        return [(at, self.between(at - SMOOTHING_NS // 2, at + SMOOTHING_NS // 2)) for at, _ in self._paces]
 
-    def stretches(self, drains_ns: int = DRAINS_NS) -> list[Span]:
+    def stretches(self, drains_ns: int = QUEUE_DRAIN_NS) -> list[Span]:
         """Return the times in which the machine was slow, in order."""
         spans = []
         for is_slow, points in groupby(self.curve(), key=lambda point: point[1] >= self.limit):
             times = [at for at, _ in points]
-            if is_slow and times[-1] - times[0] >= BRIEFEST_NS:
+            if is_slow and times[-1] - times[0] >= MIN_STRETCH_NS:
                 spans.append((times[0], times[-1] + drains_ns))
-        return joined(spans)
+        return merge_spans(spans)
 
 
-def about_machine(event: Event) -> bool:
+def is_machine_sample(event: Event) -> bool:
     """Return whether an event is a sample of the machine's speed, or of the CPU that others took."""
-    return event.kind == MACHINE_EVENT or about_others(event)
+    return event.kind == MACHINE_EVENT or is_others_cpu_sample(event)
 
 
-def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[float]:
+def _values_between(samples: list[tuple[int, float]], start: int, end: int) -> list[float]:
     """Return the values of the samples from `start` to `end` (ns), both included."""
     first = bisect_left(samples, (start,))
     last = bisect_right(samples, (end + 1,))
@@ -114,46 +116,46 @@ def slow_stretches(recorded: Round) -> list[Span]:
     if not stretches:
         return []
     first_slow, _ = stretches[0]
-    was_slow_from_the_start = first_slow - recorded.events[0].at < SMOOTHED_NS
+    was_slow_from_the_start = first_slow - recorded.events[0].at < SMOOTHING_NS
     if was_slow_from_the_start:  # logins begin before the first sample, so the stretch reaches back to cover them
         earliest = min([first_slow, *(op.start for op in recorded.operations)])
         stretches.append((earliest, first_slow))
-    return joined(stretches)
+    return merge_spans(stretches)
 
 
-def untimed(recorded: Round) -> list[Span]:
+def slow_or_stalled_spans(recorded: Round) -> list[Span]:
     """Return when the machine was slow, or our own clients stood still."""
-    return joined([*slow_stretches(recorded), *stalls(recorded)])
+    return merge_spans([*slow_stretches(recorded), *client_stalls(recorded)])
 
 
-def extended(bound_ms: float, slow_ms: float) -> float:
+def extended_bound_ms(bound_ms: float, slow_ms: float) -> float:
     """Return the longest time that is not timed, rather than broken, if the machine was slow for `slow_ms` of it."""
-    return min(MOST_LATE * bound_ms, bound_ms + slow_ms)
+    return min(MAX_BOUND_FACTOR * bound_ms, bound_ms + slow_ms)
 
 
-def starved(recorded: Round, spans: list[Span]) -> bool:
+def had_no_idle_cpu(recorded: Round, spans: list[Span]) -> bool:
     """Return whether the machine was slow and had no idle CPU for most of this time."""
     if recorded.settings.get("control", {}).get("outcome") == "machine too slow":  # as 0.3.0 recorded it
         return True
     slow = slow_stretches(recorded)
     samples = [each for each in recorded.events if each.kind == MACHINE_EVENT and _contains(spans, each.at)]
-    starving = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and _contains(slow, each.at)]
+    starving = [each for each in samples if each.data.get("idle", 1) < NO_IDLE_SHARE and _contains(slow, each.at)]
     return 2 * len(starving) > len(samples)
 
 
 def _contains(spans: list[Span], moment: int) -> bool:
-    return covered(spans, moment, moment + 1) > 0
+    return ns_covered_by(spans, moment, moment + 1) > 0
 
 
-def idle_before(recorded: Round) -> float:
+def idle_share_before_fault(recorded: Round) -> float:
     """Return the cores' idle share in the 10 s before the fault; 1 if the servers run elsewhere."""
-    begun = fault_begun(recorded)
+    begun = injection_start(recorded)
     samples = [
-        each for each in recorded.events if each.kind == MACHINE_EVENT and begun - LONGEST_NS <= each.at <= begun
+        each for each in recorded.events if each.kind == MACHINE_EVENT and begun - MAX_WINDOW_NS <= each.at <= begun
     ]
-    return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= FEWEST_SAMPLES else 1.0
+    return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= MIN_SAMPLES else 1.0
 
 
-def full_before(recorded: Round) -> bool:
+def cores_full_before_fault(recorded: Round) -> bool:
     """Return whether the cores that we share with the platform were full before the fault."""
-    return recorded.rules.full_cores_excuse and idle_before(recorded) < SPARE_SHARE
+    return recorded.rules.full_cores_excuse and idle_share_before_fault(recorded) < MIN_SPARE_SHARE

@@ -8,8 +8,8 @@ completely undone.
 from __future__ import annotations
 
 from chaosblink.history import STAGE_EVENT, Event
-from chaosblink.judgement.checkers.facts import Fact, What, names
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import TIMELINE
 
@@ -28,20 +28,20 @@ def stage_hit(recorded: Round, bound: float) -> Finding:
     stage = slowest.data["stage"]
     reaction_ms = slowest.data["reaction_ms"]
     victims = slowest.data["victims"]
-    if slowest.at < recorded.hit_at:
+    if slowest.at < recorded.fault_at:
         return unknown(f"the stage {stage} came before the fault, so it belongs to another failover")
     reaction = slowest.data["then"]  # `revert`, or the name of the second fault
     if not _reaction_is_proven(recorded, slowest):
-        return unknown(f"no proof that `{reaction}` hit {names(victims)} at the stage {stage}")
+        return unknown(f"no proof that `{reaction}` hit {join_names(victims)} at the stage {stage}")
 
     server = slowest.data["instance"]
-    reached = f"{server} reached the stage {stage} after {milliseconds(slowest.at - recorded.hit_at):g} ms"
-    why = f"{reached}; `{reaction}` hit {names(victims)} {reaction_ms:g} ms later"
+    reached = f"{server} reached the stage {stage} after {ns_to_ms(slowest.at - recorded.fault_at):g} ms"
+    why = f"{reached}; `{reaction}` hit {join_names(victims)} {reaction_ms:g} ms later"
     fact = Fact(What.STAGE_HIT, server=server, ms=reaction_ms, detail=why)
     return Finding.of("pass" if reaction_ms <= bound else "fail", reaction_ms, fact)
 
 
 def _reaction_is_proven(recorded: Round, stage: Event) -> bool:
     """Return whether the timeline proves the reaction to a stage: the second fault hit, or the first was undone."""
-    proofs = recorded.faults("healed" if stage.data["then"] == "revert" else "bitten")
+    proofs = recorded.fault_events("healed" if stage.data["then"] == "revert" else "bitten")
     return any(each.at >= stage.at and each.data["victims"] == stage.data["victims"] for each in proofs)

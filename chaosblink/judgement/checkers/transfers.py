@@ -14,10 +14,10 @@ from collections.abc import Collection, Iterable, Iterator
 from math import inf
 
 from chaosblink.history import Operation, Transfer, store_of
-from chaosblink.judgement.checkers.facts import Fact, What, names
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
+from chaosblink.judgement.checkers.leaders import leadership_of
+from chaosblink.judgement.checkers.register import MAX_ACCESSES, Access, Undecided, find_contradiction
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import HISTORY, TIMELINE, TRANSFERS
 
@@ -30,13 +30,13 @@ def check(recorded: Round, bound: float) -> Finding:
     unacknowledged transfer may take effect later, or never. Reads without a write are not judged, because a replaced
     primary may answer them until it is fenced.
     """
-    done = acknowledged(recorded)
-    if len(done) > MOST:
-        return unknown(f"there are more than {MOST} transfers")
-    wrong = not_one_by_one([transfer for _, transfer in done], _unsure(recorded, done))
+    done = acknowledged_transfers(recorded)
+    if len(done) > MAX_ACCESSES:
+        return unknown(f"there are more than {MAX_ACCESSES} transfers")
+    wrong = unserializable_transfers([transfer for _, transfer in done], _unsure_write_starts(recorded, done))
     if len(wrong) > bound:
-        reads = [f"{transfer.id} read {_balances(transfer) or 'no account'}" for transfer in wrong]
-        fact = Fact(What.NOT_SERIALIZABLE, ids=[transfer.id for transfer in wrong], detail=names(reads))
+        reads = [f"{transfer.id} read {_describe_balances(transfer) or 'no account'}" for transfer in wrong]
+        fact = Fact(What.NOT_SERIALIZABLE, ids=[transfer.id for transfer in wrong], detail=join_names(reads))
         return Finding.of("fail", len(wrong), fact)
     return _pass_if_proven(recorded, done, "each read what the previous one wrote, and the balances added up")
 
@@ -44,32 +44,32 @@ def check(recorded: Round, bound: float) -> Finding:
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def reads_in_order(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` accesses to an account show a stale read."""
-    done = acknowledged(recorded)
+    done = acknowledged_transfers(recorded)
     try:
-        wrong = contradiction(accesses(recorded.operations, done))
+        wrong = find_contradiction(register_accesses(recorded.operations, done))
     except Undecided as error:
         return unknown(str(error))
     if len(wrong) > bound:
-        offenders = [_describe_access(access, recorded.hit_at) for access in wrong]
-        return Finding.of("fail", len(wrong), Fact(What.STALE_READS, count=len(wrong), detail=names(offenders)))
-    if bound < 1 and (why := _out_of_turn(done, _unsure(recorded, done))):
+        offenders = [_describe_access(access, recorded.fault_at) for access in wrong]
+        return Finding.of("fail", len(wrong), Fact(What.STALE_READS, count=len(wrong), detail=join_names(offenders)))
+    if bound < 1 and (why := _real_time_violation(done, _unsure_write_starts(recorded, done))):
         return Finding.of("fail", 1, Fact(What.OUT_OF_TURN, detail=why))
     return _pass_if_proven(recorded, done, "no stale reads")
 
 
-def _unsure(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
+def _unsure_write_starts(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
     """Return the start (ns), by id, of each write that may have been a transfer but recorded no balances."""
     sure, stores = {op.id for op, _ in done}, {store_of(op.path) for op, _ in done}
     return {op.id: op.start for op in recorded.operations if op.id not in sure and store_of(op.path) in stores}
 
 
-def acknowledged(recorded: Round) -> list[tuple[Operation, Transfer]]:
+def acknowledged_transfers(recorded: Round) -> list[tuple[Operation, Transfer]]:
     """Return the acknowledged operations that were transfers too."""
     done = {op.id: op for op in recorded.operations if op.outcome == "ok"}
     return [(done[transfer.id], transfer) for transfer in recorded.transfers if transfer.id in done]
 
 
-def accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Transfer]]) -> Iterator[Access]:
+def register_accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Transfer]]) -> Iterator[Access]:
     """Yield the transfers' reads and writes as a register's history. An account's value is its last transfer's id.
 
     An unacknowledged operation counts as a write only if a transfer read its id.
@@ -88,7 +88,7 @@ def accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Tr
             yield Access(account, previous_id, writes=True, start=unsure_starts[previous_id])
 
 
-def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) -> list[Transfer]:
+def unserializable_transfers(transfers: Iterable[Transfer], unsure: Collection[str] = ()) -> list[Transfer]:
     """Return a minimal set of transfers that no serial order explains; empty if there is an order.
 
     The ids in `unsure` were not acknowledged, so each happened once or not at all.
@@ -139,13 +139,13 @@ def _places(transfer: Transfer) -> list[tuple[int, str]]:
     return [(balance, previous_id), (balance + 1, transfer.id)]
 
 
-def _out_of_turn(done: list[tuple[Operation, Transfer]], unsure: dict[str, int]) -> str:
+def _real_time_violation(done: list[tuple[Operation, Transfer]], unsure: dict[str, int]) -> str:
     """Return how the order shown by the balances contradicts the clock; empty if it does not, or if there is no order.
 
     No transfer may begin after a later one has ended. Gaps in the order are filled with unsure transfers, earliest
     first.
     """
-    if not_one_by_one([transfer for _, transfer in done], unsure):
+    if unserializable_transfers([transfer for _, transfer in done], unsure):
         return ""
     id_at_place = {place: name for _, transfer in done for place, name in _places(transfer)}
     placed = set(id_at_place.values())
@@ -165,7 +165,7 @@ def _out_of_turn(done: list[tuple[Operation, Transfer]], unsure: dict[str, int])
     return ""
 
 
-def _balances(transfer: Transfer) -> str:
+def _describe_balances(transfer: Transfer) -> str:
     return " and ".join(
         f"{name}={balance} (last transfer: {last or 'none'})" for name, (last, balance) in transfer.found.items()
     )
@@ -173,20 +173,20 @@ def _balances(transfer: Transfer) -> str:
 
 def _describe_access(access: Access, since: int) -> str:
     done = "written to" if access.writes else "read from"
-    start = milliseconds(access.start - since)
-    when = f"after {start:g}" if access.end == inf else f"between {start:g} and {milliseconds(access.end - since):g}"
+    start = ns_to_ms(access.start - since)
+    when = f"after {start:g}" if access.end == inf else f"between {start:g} and {ns_to_ms(access.end - since):g}"
     return f"{access.value or 'nothing'} was {done} row {access.key!r} {when} ms"
 
 
 def _pass_if_proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:
     """Return a pass, unless too few transfers were acknowledged to prove anything."""
-    before = sum(op.end <= recorded.hit_at for op, _ in done)
-    after = sum(op.start > recorded.hit_at for op, _ in done)
+    before = sum(op.end <= recorded.fault_at for op, _ in done)
+    after = sum(op.start > recorded.fault_at for op, _ in done)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
-    group = peers(recorded, store_of(done[0][0].path))
-    every_write_names_its_server = not group.nameless and group.terms == group.watched
-    final_terms = filter(group.lasts, group.watched)  # of the servers that led when the recording ended
+    group = leadership_of(recorded, store_of(done[0][0].path))
+    every_write_names_its_server = not group.writes_without_server and group.terms == group.observed_terms
+    final_terms = filter(group.lasts_to_end, group.observed_terms)  # of the servers that led when the recording ended
     for term in final_terms:
         took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done)
         if every_write_names_its_server and took_no_transfer:

@@ -24,7 +24,7 @@ class Excess(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
+class CeilingComparison:
     """A verdict's `worst` figure and the `limit` on it, both in `unit`. Without `excess`, the ceiling covers it."""
 
     worst: float | None
@@ -33,10 +33,10 @@ class Compared:
     excess: Excess | None
 
 
-def compare(verdict: Verdict, ceiling: float | str | None) -> Compared:
+def compare_with_ceiling(verdict: Verdict, ceiling: float | str | None) -> CeilingComparison:
     """Compare a verdict with a ceiling. If the verdict counts something, a duration limits its `Harm` instead."""
     if ceiling is None:
-        return Compared(None, None, verdict.unit, None)
+        return CeilingComparison(None, None, verdict.unit, None)
     duration_limits_a_count = is_duration(ceiling) and not is_time(verdict)
     harm = verdict.measured.harm if duration_limits_a_count else None
     worst = harm.ms if harm else worst_figure(verdict)
@@ -54,7 +54,7 @@ def compare(verdict: Verdict, ceiling: float | str | None) -> Compared:
         excess = Excess.WRONG_UNIT
     else:
         excess = Excess.ABOVE if worst > limit else None
-    return Compared(worst, limit, "ms" if harm else verdict.unit, excess)
+    return CeilingComparison(worst, limit, "ms" if harm else verdict.unit, excess)
 
 
 def is_duration(ceiling: float | str | None) -> bool:

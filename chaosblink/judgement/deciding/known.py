@@ -15,15 +15,15 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement.checkers import checker_names_of_kind
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.deciding.ceilings import Compared, compare
+from chaosblink.judgement.deciding.ceilings import CeilingComparison, compare_with_ceiling
 from chaosblink.recording.circumstances import RunFailure
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, UNKNOWN, Verdict
-from chaosblink.recording.waivers import KnownFailure, is_text
+from chaosblink.recording.waivers import KnownFailure, is_safe_to_print
 from chaosblink.system import yaml_files
 
-_LONGEST_LIST = 100_000
+_MAX_LIST_LENGTH = 100_000
 """The most characters in a list, which reaches a cluster's Job as one argument."""
 
 
@@ -40,14 +40,14 @@ def read(source: str) -> list[KnownFailure]:
     for waiver in (waiver for entry in entries for waiver in entry.waivers):
         if not (_is_readable(waiver.promise) and _is_readable(waiver.reason)):
             raise PlatformError(f"{where}: give {waiver.promise!a} a name and a reason, without control characters")
-    if len(as_argument(entries)) > _LONGEST_LIST:
-        raise PlatformError(f"{where} has over {_LONGEST_LIST:,} characters: list several promises in one entry")
+    if len(as_argument(entries)) > _MAX_LIST_LENGTH:
+        raise PlatformError(f"{where} has over {_MAX_LIST_LENGTH:,} characters: list several promises in one entry")
     return entries
 
 
 def _is_readable(text: str) -> bool:
     """Return whether a text is not empty, and has no control characters."""
-    return bool(text) and all(is_text(character) for character in text)
+    return bool(text) and all(is_safe_to_print(character) for character in text)
 
 
 def as_argument(entries: list[KnownFailure]) -> str:
@@ -60,7 +60,7 @@ class Match:
     """An entry that names a failure, and how that failure compares with the entry's ceiling."""
 
     entry: KnownFailure
-    compared: Compared
+    compared: CeilingComparison
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,14 +73,14 @@ class Matches:
     """These are worse than their entry allows. No option lets them pass."""
 
 
-def match(verdicts: Iterable[Verdict], entries: list[KnownFailure], checkers: Mapping[str, str]) -> Matches:
+def match_verdicts(verdicts: Iterable[Verdict], entries: list[KnownFailure], checkers: Mapping[str, str]) -> Matches:
     """Match entries that have not expired. `checkers` has the checker of each promise."""
     covered: dict[str, Match] = {}
     above_ceiling: dict[str, Match] = {}
     uncovered: set[str] = set()
     for verdict in (each for each in verdicts if each.verdict in NOT_KEPT):
         listed = entries_about(verdict, entries) if may_be_known(verdict, checkers) else []
-        matches = [Match(entry, compare(verdict, entry.ceiling)) for entry in listed]
+        matches = [Match(entry, compare_with_ceiling(verdict, entry.ceiling)) for entry in listed]
         if within_ceiling := [each for each in matches if not each.compared.excess]:
             covered[verdict.key] = max(within_ceiling, key=lambda each: each.entry.until)
         else:
@@ -102,15 +102,15 @@ def entries_about(verdict: Verdict, entries: list[KnownFailure]) -> list[KnownFa
 def may_be_known(verdict: Verdict, checkers: Mapping[str, str]) -> bool:
     """Return whether an entry may cover a verdict. None covers a fault without effect, or data that was not read."""
     checker = checkers.get(verdict.promise)
-    if checker in of_kind(Kind.PROOF):  # these check that the fault took effect
+    if checker in checker_names_of_kind(Kind.PROOF):  # these check that the fault took effect
         return False
     if verdict.verdict == FAIL:
         return not verdict.measured.follows_promises  # a test that repeats a promise is excused with that promise
     # The evidence is missing. An entry may accept that for a promise, unless the promise is about lost data.
-    return checker is not None and checker not in of_kind(Kind.LOSS)
+    return checker is not None and checker not in checker_names_of_kind(Kind.LOSS)
 
 
-def expired(entries: list[KnownFailure], day: date) -> Iterator[RunFailure]:
+def expiry_failures(entries: list[KnownFailure], day: date) -> Iterator[RunFailure]:
     """Yield one failure of the run if any entry ended before this day."""
     if ended := [f"{each.until} ({each.reason})" for each in entries if each.until < day]:
         why = f"an entry ended on {', and one on '.join(ended)}; remove it, or give it a later date"

@@ -16,23 +16,24 @@ from datetime import UTC, date, datetime
 from functools import cached_property
 from pathlib import Path
 
-from chaosblink.judgement import promises, reruns
-from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement import reruns, run_promises
+from chaosblink.judgement.checkers import checker_names_of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.deciding import known, outcome_rules
 from chaosblink.judgement.deciding.outcome_rules import EXCUSES, FAILING, Consequence, ExitDecision, RuleInput
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.unbegun import EVERY_ROUND
-from chaosblink.judgement.verdicts import MACHINE_CARRIES, verdicts_of
+from chaosblink.judgement.unbegun import EVERY_ROUND_ID
+from chaosblink.judgement.verdicts import MACHINE_CARRIES_ID, verdicts_of
 from chaosblink.recording import circumstances, stored_promises
 from chaosblink.recording.circumstances import Circumstances, RunFailure
 from chaosblink.recording.files import OVERRULED
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.run_facts import ASKED_FOR
-from chaosblink.recording.verdicts import FAIL, NOT_TIMED, PASS, TESTS, Measured, Verdict, read_if_there
+from chaosblink.recording.verdict_files import read_if_exists
+from chaosblink.recording.verdicts import FAIL, NOT_TIMED, OWN_TESTS_LABEL, PASS, Measured, Verdict
 from chaosblink.recording.waivers import KnownFailure
 
-JUDGED = "run-is-judged"
+RUN_IS_JUDGED_ID = "run-is-judged"
 """The id of the failure of a run in which no promise was kept or broken."""
 
 
@@ -121,14 +122,14 @@ class Outcome:
         failures = [*self.grounds.failures]
         if self.decision.nothing_judged and not self.decision.too_slow:
             why = "; ".join(self.grounds.unreadable) or "no promise was kept or broken"
-            failures.append(RunFailure(JUDGED, "The run was judged", why))
+            failures.append(RunFailure(RUN_IS_JUDGED_ID, "The run was judged", why))
         verdicts = (Verdict.without_figures("", each.id, each.sentence, each.verdict, each.why) for each in failures)
         return [replace(each, measured=Measured(n=None)) for each in verdicts]
 
 
 def decide(folder: Path, verdicts: list[Verdict] | None = None) -> Outcome:
     """Return the outcome of a run. Pass its `verdicts` if they have been read already."""
-    grounds = _grounds(folder, verdicts)
+    grounds = _read_grounds(folder, verdicts)
     inputs = [_rule_input(verdict, grounds) for verdict in grounds.verdicts]
     return Outcome(grounds, outcome_rules.decide(inputs, grounds.failures, slow_machine=grounds.slow_machine))
 
@@ -138,8 +139,8 @@ def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) ->
     if second.code:  # the second run failed too
         return []
     kept = {each.key for each in second.verdicts if each.verdict == PASS}
-    # The verdict EVERY_ROUND exists only if rounds were left out, so a run that passed has kept it.
-    kept |= {f"{name}/{EVERY_ROUND}" for name in repeated}
+    # The verdict EVERY_ROUND_ID exists only if rounds were left out, so a run that passed has kept it.
+    kept |= {f"{name}/{EVERY_ROUND_ID}" for name in repeated}
     return [key for key in first.failing if key in kept and key.split("/")[0] in repeated]
 
 
@@ -150,37 +151,37 @@ def _rule_input(verdict: Verdict, grounds: Grounds) -> RuleInput:
         known=verdict.key in grounds.known.covered,
         above_ceiling=verdict.key in grounds.known.above_ceiling,
         passed_again=verdict.key in grounds.passed_again,
-        only_late=verdict.verdict in (FAIL, NOT_TIMED) and reruns.is_late(FAIL, verdict.measured, checker),
+        only_late=verdict.verdict in (FAIL, NOT_TIMED) and reruns.failed_only_on_time(FAIL, verdict.measured, checker),
         too_small=verdict.measured.too_small,
-        essential=verdict.promise == MACHINE_CARRIES or checker in of_kind(Kind.PROOF, Kind.LOSS),
-        own_test=verdict.component == TESTS,
+        essential=verdict.promise == MACHINE_CARRIES_ID or checker in checker_names_of_kind(Kind.PROOF, Kind.LOSS),
+        own_test=verdict.component == OWN_TESTS_LABEL,
         experiment=verdict.experiment,
         follows_promises=verdict.measured.follows_promises,
     )
 
 
-def _grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
+def _read_grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
     unreadable: list[str] = []
     verdicts = verdicts_of(folder, unreadable) if verdicts is None else verdicts
     run = read_run(folder)
     stored = circumstances.read(folder)
     options = run.facts.get("options") or {}
 
-    used = promises.of_run(folder)
-    replaced = promises.replaced(folder)  # the run's own promises, if `report --promises` has named others
+    used = run_promises.promises_in_force(folder)
+    replaced = run_promises.replaced_promises(folder)  # the run's own promises, if `report --promises` has named others
     checkers = {promise.id: promise.checker for promise in (*used, *replaced)}
-    overruled = read_if_there(folder / OVERRULED)
+    overruled = read_if_exists(folder / OVERRULED)
 
     # The second run of `--confirm` was judged by the run's own promises, so it says nothing about a changed one.
     changed = {promise.id for promise in replaced if promise not in used}
     passed_again = {each.key for each in verdicts if each.promise not in changed} & {*stored.passed_again}
 
-    day = _day(run)
+    day = _day_of_run(run)
     entries = [entry for entry in stored.known if entry.until >= day]
     return Grounds(
         verdicts=verdicts,
         unreadable=unreadable,
-        failures=[*stored.failures, *_asked_for_but_not_run(run), *known.expired(stored.known, day)],
+        failures=[*stored.failures, *_asked_for_but_not_run(run), *known.expiry_failures(stored.known, day)],
         slow_machine=bool(options.get("slow_machine")),
         failed_first_run=options.get("second_try_after_failed_run") or "",
         left_out=run.plan.get("not_run") or {},
@@ -188,10 +189,10 @@ def _grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
         circumstances=stored,
         promises={promise.id: promise for promise in used},
         checkers=checkers,
-        other_promises=stored_promises.asked_from(folder),
+        other_promises=stored_promises.source_of_asked(folder),
         overruled=overruled,
         entries=entries,
-        known=known.match([*verdicts, *overruled], entries, checkers),
+        known=known.match_verdicts([*verdicts, *overruled], entries, checkers),
         passed_again=passed_again,
     )
 
@@ -209,7 +210,7 @@ def _asked_for_but_not_run(run: Run) -> list[RunFailure]:
     ]
 
 
-def _day(run: Run) -> date:
+def _day_of_run(run: Run) -> date:
     """Return the day on which the run or its last shard began, in UTC, so that its outcome does not change later."""
     parts = run.facts_with_shards
     try:

@@ -13,9 +13,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from chaosblink.recording.circumstances import ENDS, RunFailure
+from chaosblink.recording.circumstances import RUN_ENDS_ID, RunFailure
 
-BROKEN, NOT_POSSIBLE, INTERRUPTED = 1, 2, 130
+EXIT_BROKEN, EXIT_NOT_POSSIBLE, EXIT_INTERRUPTED = 1, 2, 130
 """The exit codes besides 0."""
 
 
@@ -130,14 +130,16 @@ def _with_tests_excused(cases: Sequence[RuleInput], consequences: list[Consequen
 
 def _exit_code(failing: Sequence[RuleInput], failures: Sequence[RunFailure], too_slow: bool) -> int:
     """Return the exit code for the verdicts that fail the run. The first case that applies decides."""
-    if codes_of_early_ends := [each.code for each in failures if each.id == ENDS or each.code == INTERRUPTED]:
+    if codes_of_early_ends := [
+        each.code for each in failures if each.id == RUN_ENDS_ID or each.code == EXIT_INTERRUPTED
+    ]:
         return max(codes_of_early_ends)
     if "fail" in _verdicts(failing, failures):
-        return BROKEN
+        return EXIT_BROKEN
     if too_slow:
-        return NOT_POSSIBLE
+        return EXIT_NOT_POSSIBLE
     # Only "unknown" and "not timed" remain. Missing evidence has the lower code, and takes precedence.
-    codes = [NOT_POSSIBLE if case.verdict == "not timed" else BROKEN for case in failing]
+    codes = [EXIT_NOT_POSSIBLE if case.verdict == "not timed" else EXIT_BROKEN for case in failing]
     return min([*codes, *(each.code for each in failures)], default=0)
 
 

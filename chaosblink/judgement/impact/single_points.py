@@ -24,7 +24,7 @@ If rounds disagree, the lowest value counts.
 Victims = tuple[str, ...]
 
 
-def by_victims(
+def results_by_victims(
     verdicts: Mapping[str, Sequence[Verdict]], rounds: Mapping[str, Sequence[Round]]
 ) -> dict[Victims | str, int]:
     """Return what the loss of each set of servers showed, from the verdicts and rounds of each experiment.

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 
 from chaosblink.history import Event, Operation
 from chaosblink.instances import MANAGED_ENDPOINT
-from chaosblink.judgement.checkers.durability import says_it_leads
-from chaosblink.judgement.checkers.failover import Failover, leadership, roles_under_fault
-from chaosblink.judgement.checkers.leaders import WORKS, peers
+from chaosblink.judgement.checkers.failover import Failover, find_failover, roles_under_fault
+from chaosblink.judgement.checkers.leaders import LEADERLESS_ROLE, leadership_of
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.server_copies import claims_leadership
 
 STAGES = ("noticed", "new leader", "proxy follows")
 NO_LEADER = "no leader"
@@ -50,12 +50,12 @@ def recovery_of(recorded: Round) -> Recovery | None:
     t0 = recorded.t0
     if t0 is None:
         return None
-    failover = leadership(recorded, returns=True)
+    failover = find_failover(recorded, returns=True)
     roles = sorted(roles_under_fault(recorded), key=_asked_at)
-    ever_led = any(map(leads, roles))
-    leader = _new_leader(roles, t0, _first_to_serve(recorded, failover)) if ever_led else None
+    ever_led = any(map(is_leader_answer, roles))
+    leader = _first_answer_as_new_leader(roles, t0, _first_to_serve(recorded, failover)) if ever_led else None
 
-    noticed = _noticed(recorded, t0)
+    noticed = _first_view_without_victim(recorded, t0)
     if leader and (noticed is None or _asked_at(leader) < _asked_at(noticed)):
         noticed = leader  # a server that takes the lead has noticed the loss by then
 
@@ -69,32 +69,38 @@ def recovery_of(recorded: Round) -> Recovery | None:
         kind = "not visible"
     else:
         kind = failover.kind
-    return Recovery((_from_event("noticed", noticed, t0), _from_event("new leader", leader, t0), proxy_follows), kind)
+    return Recovery(
+        (_stage_from_event("noticed", noticed, t0), _stage_from_event("new leader", leader, t0), proxy_follows), kind
+    )
 
 
 def _first_to_serve(recorded: Round, failover: Failover) -> str:
     """Return the leader that ended the outage. After several failovers, that need not be the last one."""
     if len(failover.promotions) < 2:
         return failover.new_leader
-    group = peers(recorded)
-    served = (term for term in group.watched if term.since > recorded.hit_at and (term.writes or group.lasts(term)))
+    group = leadership_of(recorded)
+    served = (
+        term
+        for term in group.observed_terms
+        if term.since > recorded.fault_at and (term.writes or group.lasts_to_end(term))
+    )
     return next((term.server for term in served), failover.new_leader)
 
 
 def has_leader(recorded: Round) -> bool:
     """Return whether the component under fault has a leader: identity nodes are all active, and none leads."""
-    return any(map(leads, roles_under_fault(recorded)))
+    return any(map(is_leader_answer, roles_under_fault(recorded)))
 
 
-def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
+def _first_answer_as_new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
     """Return the first event after t0 in which `server` begins to lead. If `server` is empty, any server will do."""
-    led_before = {instance_of(event) for event in roles if _asked_at(event) < t0 and leads(event)}
+    led_before = {instance_of(event) for event in roles if _asked_at(event) < t0 and is_leader_answer(event)}
     stepped_down: set[str] = set()
     for event in roles:
         if _asked_at(event) < t0:
             continue
         name = instance_of(event)
-        if not leads(event):
+        if not is_leader_answer(event):
             stepped_down.add(name)
             continue
         never_stopped_leading = name in led_before and name not in stepped_down
@@ -103,7 +109,7 @@ def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
     return None
 
 
-def _noticed(recorded: Round, t0: int) -> Event | None:
+def _first_view_without_victim(recorded: Round, t0: int) -> Event | None:
     """Return the first view after t0 in which an instance no longer sees a victim as leader."""
     victims = set(victims_of(recorded))
     believers: set[tuple[str, str, str]] = set()  # the viewers whose last view before t0 had a victim as leader
@@ -124,7 +130,7 @@ def _noticed(recorded: Round, t0: int) -> Event | None:
 
 def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
     """Return the first success from `after` (ns) on, of the client that connects anew for each write."""
-    fresh = recorded.on(f"{recorded.store}/fresh")
+    fresh = recorded.operations_on(f"{recorded.store}/fresh")
     successes = (operation for operation in fresh if operation.outcome == "ok" and operation.start >= after)
     return min(successes, key=lambda operation: operation.end, default=None)
 
@@ -134,9 +140,9 @@ def instance_of(event: Event) -> str:
     return str(event.data.get("instance", ""))
 
 
-def leads(event: Event) -> bool:
-    """Return whether a server says in this event that it leads. WORKS is the role in a component without a leader."""
-    return says_it_leads(event) and event.data["role"] != WORKS
+def is_leader_answer(event: Event) -> bool:
+    """Return whether a server says in this event that it leads. A component without a leader has no such event."""
+    return claims_leadership(event) and event.data["role"] != LEADERLESS_ROLE
 
 
 def _asked_at(event: Event) -> int:
@@ -145,7 +151,7 @@ def _asked_at(event: Event) -> int:
     return int(asked) if isinstance(asked, int) and asked <= event.at else event.at
 
 
-def _from_event(name: str, event: Event | None, t0: int) -> Stage:
+def _stage_from_event(name: str, event: Event | None, t0: int) -> Stage:
     if event is None:
         return Stage(name, None)
     asked_at = _asked_at(event)
@@ -159,6 +165,6 @@ def ms_after(at: int, t0: int) -> float:
 
 def victims_of(recorded: Round) -> list[str]:
     """Return the servers that the fault hit: from round.json, or else from the event that proves its effect."""
-    bitten = recorded.faults("bitten")
+    bitten = recorded.fault_events("bitten")
     named = recorded.settings.get("victims") or (bitten[0].data.get("victims") if bitten else None)
     return [str(victim) for victim in named or []]

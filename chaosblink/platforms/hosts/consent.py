@@ -48,7 +48,7 @@ def require_for_faults(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: 
     """
     server_lines = _servers_and_commands(target)
     file = target.state / "allowed.json"
-    beyond_basic = {fault for fault in kinds if not recording_traits.of(fault).basic} - {FAILOVER}
+    beyond_basic = {fault for fault in kinds if not recording_traits.of_fault(fault).basic} - {FAILOVER}
     needed_faults = set() if target.parts.managed else beyond_basic
     stored = _load_agreed_lines(file)
     has_agreed_before = {*server_lines, *_fault_lines(needed_faults)} <= stored
@@ -77,7 +77,7 @@ def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faul
     click.echo("\n".join([*(f"  {line}" for line in server_lines), *side_effects]))
 
     # The usual faults are shown even if this run does not need them, so that later runs need not ask again.
-    engine_faults = {} if is_managed else recording_traits.of_engine()
+    engine_faults = {} if is_managed else recording_traits.of_builtin_faults()
     usual_faults = {fault for fault, traits in engine_faults.items() if traits.consent and not traits.on_request}
     _explain_faults(usual_faults)
     if further_faults := sorted(needed_faults - usual_faults):
@@ -138,7 +138,7 @@ def _save_agreed_lines(file: Path, lines: Collection[str]) -> None:
 
 
 def _explain_faults(faults: Collection[str]) -> None:
-    for text in sorted({recording_traits.of(fault).consent for fault in faults} - {""}):
+    for text in sorted({recording_traits.of_fault(fault).consent for fault in faults} - {""}):
         click.echo(text)
 
 

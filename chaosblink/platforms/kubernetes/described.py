@@ -53,9 +53,9 @@ MESH_ADVICE = (
 
 def why_fault_impossible(fault: str, granted: list[str]) -> str:
     """Return why a fault is impossible on the platform of a file; empty if it is possible."""
-    if right := traits.rights().get(fault):
+    if right := traits.required_rights().get(fault):
         return "" if right in granted else f"{fault} needs more rights: chaosblink allow --also {right}"
-    if fault in traits.of_agents():
+    if fault in traits.faults_injected_by_agents():
         return ""
     return f"{fault} needs a platform that BlinkChaos has deployed"
 

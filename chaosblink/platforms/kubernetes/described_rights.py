@@ -130,7 +130,7 @@ def require_allowed(api: Api, parts: Parts, options: str) -> list[str]:
 
     `options` are the user's command-line options for the cluster and the file, which the error message repeats.
     """
-    also = set(traits.rights().values())
+    also = set(traits.required_rights().values())
     for namespace, named in _used_objects(parts).items():
         try:
             allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.CHAOS_LABEL) == names.ALLOWED

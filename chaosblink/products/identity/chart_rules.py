@@ -26,7 +26,7 @@ from chaosblink.conformance.charts.rules import (
     chart_rule,
 )
 from chaosblink.conformance.charts.start_rules import comes_after
-from chaosblink.recording.chart_results import FAIL_OVER, START
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
@@ -68,7 +68,7 @@ CHART_SUPPORT = ChartSupport(repairs=_repairs)
 
 @chart_rule(
     "identity-database",
-    START,
+    WILL_IT_START,
     "ZITADEL knows its database",
     effect="ZITADEL looks for PostgreSQL in its own pod, and exits",
     fix="set `Database.Postgres.Host`, with a user and a password, in ZITADEL's configuration",
@@ -93,7 +93,7 @@ def database(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "identity-masterkey",
-    START,
+    WILL_IT_START,
     "ZITADEL's master key has 32 bytes",
     effect="ZITADEL exits at once",
     fix="give it a key of exactly 32 bytes",
@@ -109,7 +109,7 @@ def masterkey(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "identity-replicas",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Identity has a second server, on another node",
     effect="nobody can log in for as long as that pod or node is down",
     fix="run at least two",

@@ -33,7 +33,7 @@ from chaosblink.conformance.charts.rules import (
     names_of,
     pod_count,
 )
-from chaosblink.recording.chart_results import FAIL_OVER
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
 KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
 """The experiments that would prove a violation on a real cluster."""
@@ -139,7 +139,7 @@ def _may_hide_settings(server: Container) -> bool:
 
 @chart_rule(
     "postgresql-candidate",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "PostgreSQL has a standby that outlives the primary's node",
     effect="the database is down for as long as that server is",
     fix="run three servers under a failover manager",
@@ -180,7 +180,7 @@ def candidate(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-manager",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A failover manager promotes a standby",
     effect="no standby takes over",
     fix="use Patroni, CloudNativePG or repmgr",
@@ -205,7 +205,7 @@ def manager(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-quorum",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "repmgr has a majority without the primary",
     effect="the standby cannot tell a dead primary from a partition, so both may lead",
     fix="run three servers, or add a witness",
@@ -231,7 +231,7 @@ def _standbys_per_commit(server: Container) -> int:
 
 @chart_rule(
     "postgresql-synchronous",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A commit waits for a standby",
     effect="a failover or a partition loses acknowledged writes",
     fix="make commits wait for one standby",
@@ -265,7 +265,7 @@ def synchronous(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-spare-standby",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A new primary has enough standbys for its commits",
     effect="after a failover, commits wait until the old primary is back",
     fix="add a server, or wait for fewer standbys",
@@ -288,7 +288,7 @@ def spare_standby(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-fencing",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "repmgr stops a primary that has lost its standbys",
     effect="after a partition two primaries take writes, and those of one are lost",
     fix="turn on the fencing of the old primary",
@@ -306,7 +306,7 @@ def fencing(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-persistence",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "PostgreSQL's data outlives its pod and its node",
     effect="a server returns with an empty or a damaged database",
     fix="put the data on a volume claim",
@@ -329,7 +329,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "postgresql-service",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The clients' address follows PostgreSQL's primary",
     effect="writes do not reach the primary",
     fix="connect through the pooler, or through the Service for the primary",

@@ -31,7 +31,7 @@ from chaosblink.conformance.charts.rules import (
     names_of,
     pod_count,
 )
-from chaosblink.recording.chart_results import FAIL_OVER
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
 KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
 """The experiments that would prove a violation on a real cluster."""
@@ -137,7 +137,7 @@ def _sets_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Container
 
 @chart_rule(
     "redis-candidate",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Redis has a replica, and Sentinels that promote it",
     effect="Redis takes no writes for as long as its master is down",
     fix="run three servers with Sentinels; if it is only a cache, turn this rule off",
@@ -187,7 +187,7 @@ def _quorum(sentinel: Container) -> int:
 
 @chart_rule(
     "sentinel-quorum",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The Sentinels agree on a failover in time, without one of them",
     effect="no replica is promoted, or only after minutes",
     fix="run at least three Sentinels, with a majority as their quorum",
@@ -228,7 +228,7 @@ def _password(container: Container, infix: str = "") -> Value | None:
 
 @chart_rule(
     "redis-masterauth",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The replicas and the Sentinels have the master's password",
     effect="nothing replicates, and nothing fails over",
     fix="take all of these passwords from one Secret",
@@ -286,7 +286,7 @@ def _compare_passwords(server: Container, own: Value | None, others: dict[str, V
 
 @chart_rule(
     "redis-lone-master",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A master without a replica stops taking writes",
     effect="a master that is cut off acknowledges writes until the partition ends, and all of them are lost",
     fix="set `min-replicas-to-write 1` and `min-replicas-max-lag 2`",
@@ -305,7 +305,7 @@ def lone_master(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "redis-spare-replica",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A new master has enough replicas to take writes",
     effect="after a failover, the new master refuses writes until the old one is back",
     fix="add a server, or lower `min-replicas-to-write`",
@@ -324,7 +324,7 @@ def spare_replica(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "redis-persistence",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Redis's data outlives its pod",
     effect="a master that returns before the failover is empty, and its replicas copy that",
     fix="put the data on a volume claim, with `appendonly yes`; if it is only a cache, turn this rule off",
@@ -344,7 +344,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "redis-service",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The clients' address follows Redis's master",
     effect="writes reach a replica, which refuses them",
     fix="make the client ask the Sentinels, or connect through a proxy that follows the master",

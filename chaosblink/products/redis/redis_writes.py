@@ -15,33 +15,38 @@ from itertools import pairwise
 
 from chaosblink.history import PATIENT_CONFIRMED, PATIENT_KINDS, client_kind_of, store_of
 from chaosblink.instances import MANAGED_ENDPOINT
-from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, is_plain
-from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.server_copies import (
+    LEADER_ROLES,
+    WriteTally,
+    compare_with_final_reads,
+    skips_replica_wait,
+)
 from chaosblink.recording.files import WORKLOAD
 
 
-def redis_writes(recorded: Round) -> dict[str, Tally]:
+def redis_writes(recorded: Round) -> dict[str, WriteTally]:
     """Count the `plain` and the `confirmed` writes to the Redis under fault; a kind without writes is left out."""
-    if recorded.led != "redis":  # the fault hit another product
+    if recorded.led_component != "redis":  # the fault hit another product
         return {}
-    copies = durability(recorded.written, recorded.final_reads, recorded.store)
+    copies = compare_with_final_reads(recorded.all_writes, recorded.final_reads, recorded.store)
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
-    master_was_read = any(copy.role in LEADERS for copy in copies)
+    master_was_read = any(copy.role in LEADER_ROLES for copy in copies)
     every_writer_waits = only_confirmed_count(recorded)
     is_managed_service = MANAGED_ENDPOINT in recorded.proof
     waiting_writers = () if is_managed_service else PATIENT_KINDS
     ids_by_kind: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    for op in recorded.written:
+    for op in recorded.all_writes:
         if op.outcome == "ok" and store_of(op.path) == recorded.store:
-            waited = not is_plain(op) and (every_writer_waits or client_kind_of(op.path) in waiting_writers)
+            waited = not skips_replica_wait(op) and (every_writer_waits or client_kind_of(op.path) in waiting_writers)
             ids_by_kind["confirmed" if waited else "plain"].add(op.id)
     longest_wait_ms = _longest_wait_ms(recorded)
     tallies = {}
     for kind, ids in ids_by_kind.items():
         if ids:
             lost_count = len(ids & lost) if master_was_read else None
-            tallies[kind] = Tally(len(ids), lost_count, longest_wait_ms if kind == "confirmed" else None)
+            tallies[kind] = WriteTally(len(ids), lost_count, longest_wait_ms if kind == "confirmed" else None)
     return tallies
 
 
@@ -52,7 +57,7 @@ def _longest_wait_ms(recorded: Round) -> float | None:
     if not confirmed:
         return None
     moments = [*confirmed, max(op.end for op in tried)]
-    return milliseconds(max(later - earlier for earlier, later in pairwise(moments)))
+    return ns_to_ms(max(later - earlier for earlier, later in pairwise(moments)))
 
 
 def only_confirmed_count(recorded: Round) -> bool:
@@ -64,4 +69,4 @@ def only_confirmed_count(recorded: Round) -> bool:
         spec = json.loads((recorded.folder / WORKLOAD).read_text(encoding="utf-8"))
         return bool(spec["confirmed"] if "confirmed" in spec else spec["redis"]["wait"])
     except (OSError, ValueError, LookupError, TypeError):
-        return any(map(is_plain, recorded.patient))
+        return any(map(skips_replica_wait, recorded.patient))

@@ -39,8 +39,8 @@ from chaosblink.recording.readiness import Size
 if TYPE_CHECKING:
     import redis
 
-    from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
+    from chaosblink.judgement.checkers.server_copies import WriteTally
 else:
     redis = Library("redis")
 
@@ -127,7 +127,7 @@ class Redis(_RedisOrSentinel):
         return float(settings["down-after-milliseconds"]) / 1000
 
     @classmethod
-    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, Tally], bool]:
+    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, WriteTally], bool]:
         from chaosblink.products.redis import redis_writes  # imports the checkers, which only a report needs
 
         return redis_writes.redis_writes(recorded), redis_writes.only_confirmed_count(recorded)

@@ -42,7 +42,7 @@ from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connect
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, list_key
-from chaosblink.recording.files import APPLICATIONS, HISTORY
+from chaosblink.recording.files import HISTORY, STOCK_WRITES
 from chaosblink.waiting import until
 
 
@@ -225,7 +225,7 @@ class Redis(Store):
             return [], ""
         self.watch_policy()
         folder = Folder(self.spec.folder)
-        every = read_operations(folder / HISTORY) + read_operations(folder / APPLICATIONS)
+        every = read_operations(folder / HISTORY) + read_operations(folder / STOCK_WRITES)
         written = [op for op in every if store_of(op.path) == self.name]
         return redis_check.find_evicted_writes(folder, written, set(held))
 

@@ -37,7 +37,7 @@ from chaosblink.products.vault.chart_config import (
     vault_servers,
 )
 from chaosblink.products.vault.chart_repairs import HEALTH, repairs_for
-from chaosblink.recording.chart_results import FAIL_OVER, START
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
 KILL = "vault-leader-kill"
 """The experiment that would prove a violation on a real cluster."""
@@ -59,7 +59,7 @@ CHART_SUPPORT = ChartSupport(
 
 @chart_rule(
     "vault-storage",
-    START,
+    WILL_IT_START,
     "Vault's storage exists",
     effect="Vault never starts",
     fix="use Raft, with a volume claim and `retry_join`; if another release runs that Consul, turn this rule off",
@@ -80,7 +80,7 @@ def storage(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-config",
-    START,
+    WILL_IT_START,
     "Vault's configuration lets it start and serve",
     effect="Vault exits, is restarted again and again, or cannot be reached",
     fix="correct the path, or mount the Secret there",
@@ -126,7 +126,7 @@ def _annotation(workload: Workload, name: str) -> str:
 
 @chart_rule(
     "vault-injection",
-    START,
+    WILL_IT_START,
     "Vault's agent can be injected into the pods that ask for it",
     effect="these pods are refused, or get no secret",
     fix="set `automountServiceAccountToken: true`",
@@ -163,7 +163,7 @@ def injection(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-quorum",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Vault keeps a leader without any one of its servers",
     effect="Vault is down for as long as that server is",
     fix="run three servers on a storage that supports HA",
@@ -190,7 +190,7 @@ def quorum(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-join",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Every Vault server joins the Raft cluster by itself",
     effect="a new or emptied server stays outside the cluster, so it cannot take over",
     fix="add a `retry_join` for each server, with the scheme and port of its listener",
@@ -278,7 +278,7 @@ def _is_as_written(server: Container) -> bool:
 
 @chart_rule(
     "vault-auto-unseal",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "A restarted Vault server unseals itself",
     effect="a restarted server stays sealed until somebody unseals it, so each failure uses up a standby",
     fix="add a `seal` for your KMS, or for a transit Vault",
@@ -306,7 +306,7 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-persistence",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Vault's data outlives its pod",
     effect="a replaced pod has lost its data, and with it the secrets or its vote",
     fix="put the storage's `path` on a volume claim",
@@ -329,7 +329,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-service",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "The Service for Vault's leader follows it",
     effect="clients of that Service do not reach the leader",
     fix='add `service_registration "kubernetes" {}`',
@@ -362,7 +362,7 @@ def service(release: ChartRelease) -> ChartFindings:
 
 @chart_rule(
     "vault-injector",
-    FAIL_OVER,
+    WILL_IT_FAIL_OVER,
     "Pods get their secrets while one injector is down",
     effect="during a drain, pods start without their secrets or not at all",
     fix="run two injectors, with a disruption budget",

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from chaosblink.history import USER_PATH_PREFIX, store_of
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.outage import Outage
-from chaosblink.judgement.impact.downtime import downtimes, of_servers
+from chaosblink.judgement.checkers.client_outage import Outage
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.impact.downtime import downtimes_worst_first, without_application_verdicts
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import BRIEF_MS
@@ -26,7 +26,7 @@ ADDRESS = (
 
 def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
     """Return the outage of an application under the broken promise, if it clearly outlasted that of the store."""
-    store_downtime = downtimes(of_servers(verdicts), [figures])[0]
+    store_downtime = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0]
     store_outage = store_downtime.worst
     if not store_outage or not store_outage.complete:
         return None
@@ -41,11 +41,11 @@ def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigu
 
 def both_times(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
-    store_outage = downtimes(of_servers(verdicts), [figures])[0].worst
+    store_outage = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0].worst
     assert store_outage is not None
     product = store_of(store_outage.outage.path).partition("-")[0]  # a store's name begins with its product
     store = class_of(product).title
-    back = f"took writes again after {seconds(store_outage.ms)}" if store_outage.ms else "kept taking writes"
+    back = f"took writes again after {format_duration(store_outage.ms)}" if store_outage.ms else "kept taking writes"
     down = "was down for" if outage.ended else "was still down after"
     name = store_of(outage.path).removeprefix(USER_PATH_PREFIX)
-    return f"{store} {back}, but your application ({name}) {down} {seconds(outage.ms)}."
+    return f"{store} {back}, but your application ({name}) {down} {format_duration(outage.ms)}."

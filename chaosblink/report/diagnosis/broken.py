@@ -10,9 +10,19 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 
-from chaosblink.judgement.checkers.facts import names, seconds
+from chaosblink.judgement.checkers.facts import format_duration, join_names
 from chaosblink.judgement.impact.single_points import CHECKER
-from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, ORDER, SUITES, TESTS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import (
+    CONFORMANCE_LABEL,
+    DISPLAY_ORDER,
+    FAIL,
+    NOT_KEPT,
+    NOT_RUN,
+    NOT_TIMED,
+    OWN_TESTS_LABEL,
+    UNKNOWN,
+    Verdict,
+)
 from chaosblink.report.wording import amount, sentence
 
 
@@ -40,7 +50,7 @@ class Broken:
     def quoted(self) -> str:
         """Its sentence as a quotation. On its own, the sentence would read as if it had come true."""
         # The test suites have a pseudo-experiment, and a condition of the whole run has no experiment.
-        noun = {SUITES: "test", "": "condition"}.get(self.experiment, "promise")
+        noun = {CONFORMANCE_LABEL: "test", "": "condition"}.get(self.experiment, "promise")
         return f'the {noun} "{self.sentence}"'
 
 
@@ -55,7 +65,7 @@ def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
 
 def urgency(broken: Broken) -> tuple[bool, int]:
     """Return the key that sorts lost data first, and then the worse verdict."""
-    return not broken.lost_data, ORDER.index(broken.verdict)
+    return not broken.lost_data, DISPLAY_ORDER.index(broken.verdict)
 
 
 def first_reasons(broken: Iterable[Broken], most: int) -> list[tuple[Broken, int]]:
@@ -115,7 +125,7 @@ def _plain_reason(verdict: Verdict) -> str:
         text = "; ".join(fact.text for fact in facts)
         rounds_by_text.setdefault(text, []).append(str(number))
     return "; ".join(
-        f"{'rounds' if len(numbers) > 1 else 'round'} {names(numbers)}: {text}"
+        f"{'rounds' if len(numbers) > 1 else 'round'} {join_names(numbers)}: {text}"
         for text, numbers in rounds_by_text.items()
     )
 
@@ -126,10 +136,10 @@ def _measured(verdict: Verdict) -> str:
     if not isinstance(worst, int | float) or not worst or verdict.verdict == UNKNOWN:
         return ""
     if unit.startswith("ms"):
-        return seconds(worst) + unit.removeprefix("ms")
+        return format_duration(worst) + unit.removeprefix("ms")
     return amount(worst, unit) if unit.startswith("%") else ""
 
 
 def is_skipped_test(verdict: Verdict) -> bool:
     """Return whether it is one of the user's tests, and was skipped or could not be timed."""
-    return verdict.component == TESTS and verdict.verdict in (NOT_RUN, NOT_TIMED)
+    return verdict.component == OWN_TESTS_LABEL and verdict.verdict in (NOT_RUN, NOT_TIMED)

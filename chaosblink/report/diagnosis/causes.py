@@ -19,10 +19,10 @@ from typing import Any
 
 from chaosblink.components.advice import LikelyCause
 from chaosblink.history import LOCUST_PATH
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names, seconds
-from chaosblink.judgement.checkers.leaders import TwoLeaders
-from chaosblink.judgement.impact.downtime import Downtime, downtimes
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
+from chaosblink.judgement.checkers.facts import MAX_NAMES, ErrorGroup, What, format_duration, join_names
+from chaosblink.judgement.checkers.terms import TwoLeaderPeriod
+from chaosblink.judgement.impact.downtime import Downtime, downtimes_worst_first
 from chaosblink.judgement.impact.single_points import CHECKER as SINGLE_POINT_CHECKER
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
@@ -95,7 +95,7 @@ def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundF
         covered = broken + same_cause
         undiagnosed = [verdict for verdict in undiagnosed if verdict not in covered]
 
-        diagnosis = explain(most_urgent, worst, downtimes(verdicts, [worst])[0])
+        diagnosis = explain(most_urgent, worst, downtimes_worst_first(verdicts, [worst])[0])
         if checkers is harms.SERVICE:
             diagnosis = _compare_with_writes(diagnosis, most_urgent, verdicts, worst)
             diagnosis = _add_dead_servers(diagnosis, worst)
@@ -111,7 +111,7 @@ def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundF
     return diagnoses
 
 
-def _split_brains(figures: RoundFigures) -> list[TwoLeaders]:
+def _split_brains(figures: RoundFigures) -> list[TwoLeaderPeriod]:
     """Return the times with two leaders, except those in which the old one only briefly claimed to lead."""
     return [overlap for overlap in figures.overlaps if not overlap.only_claimed]
 
@@ -204,7 +204,7 @@ def _diagnose_service(broken: Verdict, figures: RoundFigures, downtime: Downtime
 
 def _failed_logins(broken: Verdict, figures: RoundFigures) -> FailedLogins | None:
     """Return the round's failed logins, if the broken promise is about logins."""
-    is_about_logins = broken.checker == "logins" or LOGIN in broken.terms.paths
+    is_about_logins = broken.checker == "logins" or LOGIN_PATH in broken.terms.paths
     return figures.evidence.logins if is_about_logins else None
 
 
@@ -241,7 +241,7 @@ def _compare_with_writes(
     """Point out if our own writes to the store recovered sooner than the client that broke the promise."""
     application_outage = application.left_behind(broken, verdicts, figures)
     if not application_outage:
-        if _writes_in_time(broken, downtimes(verdicts, [figures])[0]):
+        if _writes_in_time(broken, downtimes_worst_first(verdicts, [figures])[0]):
             return replace(diagnosis, happened=[*diagnosis.happened, "Writes were back within their limit."])
         return diagnosis
     comparison = application.both_times(application_outage, verdicts, figures)
@@ -254,7 +254,7 @@ def _compare_with_writes(
 
 def _add_dead_servers(diagnosis: Diagnosis, figures: RoundFigures) -> Diagnosis:
     """Name the servers that died although the fault did not hit them."""
-    if not (dead := names(figures.evidence.dead)):
+    if not (dead := join_names(figures.evidence.dead)):
         return diagnosis
     return replace(
         diagnosis,
@@ -298,7 +298,7 @@ def _observations(broken: Verdict, figures: RoundFigures) -> list[str]:
     """Return a sentence with the checker's facts about this round, if they add anything to the headline."""
     facts = [fact for fact in broken.facts if fact.round == figures.recorded.number]
     news = [fact.text for fact in facts if not fact.is_about(*_IN_HEADLINE, What.FIXED_WAIT)]
-    return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
+    return [f"Observed: {'; '.join(news[:MAX_NAMES])}."] if news else []
 
 
 def _failed_requests(broken: Verdict, figures: RoundFigures, stages: Sequence[OutageStage]) -> Iterator[str]:
@@ -311,15 +311,15 @@ def _failed_requests(broken: Verdict, figures: RoundFigures, stages: Sequence[Ou
         yield f'Clients were told "{text}".'
         return
 
-    promised_paths = [figures.recorded.named(path) for path in broken.terms.paths]
+    promised_paths = [figures.recorded.fill_placeholders(path) for path in broken.terms.paths]
     reasons = Counter[str]()
     for error in figures.errors:
-        path = LOGIN if error.path == LOCUST_PATH else error.path  # Locust's requests count as logins
+        path = LOGIN_PATH if error.path == LOCUST_PATH else error.path  # Locust's requests count as logins
         if error.reason and path in promised_paths:
             reasons[error.reason] += error.operations
     server_messages = {text for _, text in figures.evidence.errors}
     for reason, count in reasons.most_common(1):
-        errors = Errors(count, reason, said=reason if reason in server_messages else "")
+        errors = ErrorGroup(count, reason, said=reason if reason in server_messages else "")
         yield f"Of {reasons.total():,} failed requests, {errors.worded(plain=True)}."
 
 
@@ -348,7 +348,7 @@ def _add_too_long_timeout(diagnosis: Diagnosis, broken: Verdict, figures: RoundF
     store_settings = settings.get(figures.recorded.component) if isinstance(settings, dict) else None
     if not timeouts and isinstance(store_settings, dict):  # old runs have no waits, so find the timeout by its value
         timeouts = [name for name, value in store_settings.items() if value == f"{least_ms:.0f}"]
-    cause = f"With the servers' timeouts, any failover takes at least {seconds(least_ms)}."
+    cause = f"With the servers' timeouts, any failover takes at least {format_duration(least_ms)}."
     return replace(diagnosis, causes=[cause, *diagnosis.causes], fixes=[*diagnosis.fixes, *_advise_lowering(timeouts)])
 
 
@@ -357,7 +357,7 @@ def _where_to_look(figures: RoundFigures, stages: Sequence[OutageStage], is_sing
     if figures.maintenance:  # the user's own command ran in place of a fault
         return "Find the step of your command that caused it on the report's timeline."
     course = figures.course
-    victims = names(victims_of(figures.recorded))
+    victims = join_names(victims_of(figures.recorded))
     led_during_fault = course.leader_ms is not None and course.leader_ms < (course.undone_ms or float("inf"))
     failed_over = led_during_fault and not course.restarted
     if stages and course.leader_was_hit and not failed_over:

@@ -20,7 +20,7 @@ from pathlib import Path
 from textwrap import shorten
 
 from chaosblink.history import WallClock
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.round_folder import load
@@ -130,7 +130,7 @@ def server_logs(recorded: Round) -> list[Path]:
 
 def _while_missing(recorded: Round) -> list[str]:
     """Quote the warnings from the end of the fault until every server was back, or else until the round's end."""
-    fault_end_ms = _ms_after_fault(recorded, recorded.reverted or recorded.hit_at)
+    fault_end_ms = _ms_after_fault(recorded, recorded.reverted_at or recorded.fault_at)
     round_end_ms = _ms_after_fault(recorded, recorded.events[-1].at)
     end_ms = recorded.settings.get("redundant_ms") or round_end_ms
     start_ms = fault_end_ms if fault_end_ms < end_ms else 0
@@ -138,7 +138,7 @@ def _while_missing(recorded: Round) -> list[str]:
 
 
 def _ms_after_fault(recorded: Round, at_ns: int) -> float:
-    return (at_ns - recorded.hit_at) / 1e6
+    return (at_ns - recorded.fault_at) / 1e6
 
 
 def _first(quotes: list[str]) -> str:
@@ -186,7 +186,7 @@ def _quotes(
     quotes = []
     for pattern in sorted(stood_ms, key=rank)[:_MAX_QUOTES]:
         redacted = _USER_DATA.sub("...", examples[pattern].text)
-        quotes.append(f'{names(servers[pattern])}: "{shorten(redacted, _MAX_QUOTE_LENGTH)}"')
+        quotes.append(f'{join_names(servers[pattern])}: "{shorten(redacted, _MAX_QUOTE_LENGTH)}"')
     return quotes
 
 

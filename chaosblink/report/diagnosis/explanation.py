@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, STAGE_OVERHEAD_MS, WRITES_STAGE, FailoverWait
 from chaosblink.history import USER_PATH_PREFIX, store_of
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import EACH, Downtime, RoundDowntime
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.impact.downtime import EACH_OUTAGE_CHECKER, Downtime, RoundDowntime
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import BRIEF_MS, Course
 from chaosblink.report.wording import class_of
@@ -73,7 +73,7 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]
     if worst is None or not worst.ms or worst.round.maintenance:
         return "", []
     course = worst.round.course
-    has_several_faults = downtime.checker == EACH or course.faults > 1
+    has_several_faults = downtime.checker == EACH_OUTAGE_CHECKER or course.faults > 1
     if has_several_faults:
         return f"{_total(worst)}, from several faults in a row; they are not divided into stages.", []
 
@@ -86,12 +86,12 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]
     client, client_ms = course.slowest_stock_client
     extra_ms = client_ms - worst.ms
     if worst.complete and extra_ms >= BRIEF_MS:
-        sentences.append(f"The stock client {client} needed {seconds(extra_ms)} more.")
+        sentences.append(f"The stock client {client} needed {format_duration(extra_ms)} more.")
     return " ".join(sentences), stages
 
 
 def _total(worst: RoundDowntime[RoundFigures]) -> str:
-    return f"{'' if worst.complete else 'Over '}{seconds(worst.ms)} without writes"
+    return f"{'' if worst.complete else 'Over '}{format_duration(worst.ms)} without writes"
 
 
 def _in_brackets(settings: list[str]) -> str:
@@ -113,7 +113,7 @@ def divided(worst: RoundDowntime[RoundFigures], stages: list[OutageStage], mark:
         rounded_up_ms = _ROUNDING_MS * math.ceil(exact_total_ms / _ROUNDING_MS - 1e-6)  # 1e-6 absorbs float errors
         next_total_ms = worst.ms if stage is stages[-1] else rounded_up_ms
         length_ms = max(next_total_ms - shown_total_ms, _ROUNDING_MS) if shown_total_ms else next_total_ms
-        parts.append(f"{seconds(length_ms)} {stage.words}{mark if stage.unexplained else ''}")
+        parts.append(f"{format_duration(length_ms)} {stage.words}{mark if stage.unexplained else ''}")
         shown_total_ms = next_total_ms
     return f"{_total(worst)}: {', then '.join(parts)}."
 

@@ -12,11 +12,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import What, names, seconds
-from chaosblink.judgement.impact.downtime import downtimes
-from chaosblink.judgement.impact.measured import total
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
+from chaosblink.judgement.checkers.facts import What, format_duration, join_names
+from chaosblink.judgement.impact.downtime import downtimes_worst_first
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.judgement.impact.store_figures import sum_stores
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.cells import AFTER, allowed_loss
 from chaosblink.report.rounds.figures import RoundFigures
@@ -46,8 +46,8 @@ SERVERS = {"redundancy": "a server {back}"}
 
 def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return the harm as a clause, with the figure that broke the limit."""
-    limit = seconds(broken.bound)
-    took = f"{seconds(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
+    limit = format_duration(broken.bound)
+    took = f"{format_duration(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
     if not broken.has_every_figure:  # a round has no time if its outage never ended
         down = f"did not recover (limit {limit})"
     elif _only_relapsed(broken):
@@ -58,9 +58,9 @@ def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     template = (DATA | SERVICE | LEADERS | SERVERS)[broken.checker]
     return template.format(
         loss=_loss(broken, rounds) if broken.checker in DATA else "",
-        victims=names(sorted({name for figures in rounds for name in victims_of(figures.recorded)})),
+        victims=join_names(sorted({name for figures in rounds for name in victims_of(figures.recorded)})),
         clients=_clients(broken, rounds),
-        libraries=f" ({names(libraries)})" if libraries else "",
+        libraries=f" ({join_names(libraries)})" if libraries else "",
         down=down,
         back=f"was missing for {took}" if broken.exceeds_bound else f"was not back in service within {limit}",
     )
@@ -84,19 +84,19 @@ def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     if applications := [
         store_of(path).removeprefix(USER_PATH_PREFIX) for path in paths if path.startswith(USER_PATH_PREFIX)
     ]:
-        return f"requests to {names(applications)}"
-    if LOGIN not in paths:
+        return f"requests to {join_names(applications)}"
+    if LOGIN_PATH not in paths:
         return "reads" if all(path.endswith("/read") for path in paths) else "writes"
     if len(paths) == 1:
         return "logins"
-    writes_were_in_time = downtimes([broken], rounds)[0].in_time
+    writes_were_in_time = downtimes_worst_first([broken], rounds)[0].in_time
     return "logins" if writes_were_in_time else "writes or logins"
 
 
 def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Say how the stored data differs from what was acknowledged, summed over all rounds."""
     promised_stores = broken.terms.stores or "all"
-    sums = total(
+    sums = sum_stores(
         [
             each
             for figures in rounds

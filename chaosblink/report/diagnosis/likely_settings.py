@@ -13,8 +13,8 @@ from typing import Any
 
 from chaosblink.components.advice import Failure
 from chaosblink.judgement.checkers.facts import What
-from chaosblink.judgement.checkers.readiness import vanished
-from chaosblink.recording.verdicts import FAIL, NOT_KEPT, Verdict, worst_word
+from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
+from chaosblink.recording.verdicts import FAIL, NOT_KEPT, Verdict, worst_judgement
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.wording import class_of
 
@@ -22,7 +22,7 @@ from chaosblink.report.wording import class_of
 def evidence_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
     """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
     not_kept = [verdict for verdict in verdicts if verdict.verdict in NOT_KEPT]
-    worst_result = worst_word(*(verdict.verdict for verdict in not_kept))
+    worst_result = worst_judgement(*(verdict.verdict for verdict in not_kept))
     candidates: list[RoundFigures] = []
     for verdict in not_kept:
         if verdict.verdict == worst_result:
@@ -53,7 +53,7 @@ def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) ->
         losses = [loss for loss in figures.evidence.losses if loss.store in stores]
         suspects = [component for loss in losses for component in loss.unreplicated]
         # Replication lag cannot lose old data. If that has vanished too, a server must have restarted empty.
-        if emptied := [store for store in vanished(figures.recorded) if store in stores]:
+        if emptied := [store for store in stores_that_lost_most_data(figures.recorded) if store in stores]:
             suspects = [store.partition("-")[0] for store in emptied]  # a store's name begins with its component
             failure = replace(failure, restarted=True)
     quotes = [*_all_quotes(verdict), *figures.evidence.obstacles]

@@ -18,12 +18,12 @@ from statistics import fmean, median
 from typing import Any, TypeVar
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement.checkers.facts import names as listed
-from chaosblink.judgement.checkers.failures import on_the_clock
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.facts import join_names as listed
+from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.slowness import Slowness, untimed
-from chaosblink.judgement.checkers.windows import joined
+from chaosblink.judgement.checkers.slowness import Slowness, slow_or_stalled_spans
+from chaosblink.judgement.checkers.spans import merge_spans
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
 from chaosblink.report.rounds.outages import figure
 from chaosblink.report.wording import class_of
@@ -165,7 +165,7 @@ def window(recorded: Round, redundant_ms: float | None) -> Window | None:
     start = min(operation.start for operation in recorded.operations)
     end = max(operation.end for operation in recorded.operations)
     if redundant_ms is None:
-        endings = recorded.faults("healed") or recorded.faults("reverted")  # healed: the undo is proven
+        endings = recorded.fault_events("healed") or recorded.fault_events("reverted")  # healed: the undo is proven
         fault_end_s = seconds(endings[-1].at if endings else end, t0)
     else:
         fault_end_s = redundant_ms / 1000
@@ -185,9 +185,9 @@ def lanes(recorded: Round, view: Window, in_focus: Collection[str]) -> Figure:
             downtime = f"down for {figure(outage)}" if outage.ms else "never down"
             label = f"{client.title}: {downtime}"
             bars[f"{label}; {len(failed):,} of {len(client.operations):,} failed"] = {
-                _SERVED: joined(((op.start, op.end) for op in client.operations), usual_pause_ns),
-                _FAILED: joined(failed),
-                _DOWN: on_the_clock(outage.spans, view.t0),
+                _SERVED: merge_spans(((op.start, op.end) for op in client.operations), usual_pause_ns),
+                _FAILED: merge_spans(failed),
+                _DOWN: spans_to_clock_ns(outage.spans, view.t0),
             }
 
     def draw(canvas: Canvas) -> None:
@@ -207,7 +207,7 @@ def lanes(recorded: Round, view: Window, in_focus: Collection[str]) -> Figure:
 
 def latency(recorded: Round, view: Window, path: str) -> Figure:
     """Draw the latency of one path: median and slowest success of each bin, and all that did not succeed."""
-    operations = recorded.on(path)
+    operations = recorded.operations_on(path)
     rows = latencies(operations, view.t0, _bin_ms(recorded, path))
     unbroken = [list(stretch) for gap, stretch in groupby(rows, key=lambda row: row["median"] is None) if not gap]
     # The logarithmic axis runs from 10**lowest to 10**highest ms.
@@ -263,7 +263,7 @@ def machine(recorded: Round, view: Window) -> Figure | None:
         return None
     worst = max(row["value"] for row in rows)
     rows += [{"at": at, "name": "slow from here", "value": slowness.limit} for at in (view.start, view.end)]
-    slow_spans = [(seconds(start, view.t0), seconds(end, view.t0)) for start, end in untimed(recorded)]
+    slow_spans = [(seconds(start, view.t0), seconds(end, view.t0)) for start, end in slow_or_stalled_spans(recorded)]
     slow_spans = [(max(start, view.start), min(end, view.end)) for start, end in slow_spans]
     slow_spans = [(start, end) for start, end in slow_spans if start < end]
 

@@ -14,8 +14,8 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import is_cluster
-from chaosblink.recording.traits import traits_of
-from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_word
+from chaosblink.recording.traits import traits_in_event
+from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_judgement
 from chaosblink.report import conditions
 from chaosblink.report.wording import class_of, counted, listed, protection_off
 
@@ -105,23 +105,23 @@ def _tried(rounds: Iterable[tuple[Round, str]]) -> dict[str, dict[str, str]]:
     for recorded, verdict in rounds:
         for store in recorded.stores("all"):
             tried.setdefault(store.partition("-")[0], {})
-        for bitten in recorded.faults("bitten"):
+        for bitten in recorded.fault_events("bitten"):
             if bitten.data.get("fault") != _ONLY_PREPARES:
                 row, kind = tried.setdefault(_component(bitten, recorded), {}), _kind(bitten)
-                row[kind] = worst_word(verdict, row.get(kind, NOT_RUN))
+                row[kind] = worst_judgement(verdict, row.get(kind, NOT_RUN))
     return {component: row for component, row in tried.items() if component}
 
 
 def _component(bitten: Event, recorded: Round) -> str:
     """Return what a fault hit. Its selector reads `component/role`, or names an instance."""
-    if traits_of(bitten).removes == _NODE:
+    if traits_in_event(bitten).removes == _NODE:
         return _NODE
     selected = re.match(r"(\w+)/", str(bitten.data.get("selector")))
     return selected[1] if selected else recorded.component
 
 
 def _kind(bitten: Event) -> str:
-    traits, fault = traits_of(bitten), str(bitten.data.get("fault"))
+    traits, fault = traits_in_event(bitten), str(bitten.data.get("fault"))
     if traits.planned:
         return HAND_OVER
     by_name = (kind for pattern, kind in _BY_NAME.items() if re.search(pattern, fault))

@@ -11,13 +11,13 @@ from typing import Any
 
 from chaosblink.components.waits import LEADER_STAGE
 from chaosblink.instances import MANAGED_ENDPOINT
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.impact.downtime import Downtime
 from chaosblink.judgement.impact.fault import Impact
 from chaosblink.recording.recorded_run import Run
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, TESTS, UNKNOWN, Verdict, worst_word
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, OWN_TESTS_LABEL, PASS, UNKNOWN, Verdict, worst_judgement
 from chaosblink.report import served, stated_load
 from chaosblink.report.cells import ApplicationRow, Cell, application_row, data_cell, logins_cell, writes_cell
 from chaosblink.report.diagnosis import clues
@@ -83,17 +83,17 @@ def fault_row(
 ) -> FaultRow:
     """Word an experiment's impact. `verdicts` are those of the whole run, and `promised` those on its own promises."""
     own = [verdict for verdict in verdicts if verdict.experiment == experiment.name]
-    words = [verdict.verdict for verdict in own if verdict.component != TESTS]
+    words = [verdict.verdict for verdict in own if verdict.component != OWN_TESTS_LABEL]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     downtime, recorded = impact.to_explain, [one.recorded for one in experiment.rounds]
     explanation, spent = explained(downtime)
-    about_data = [each.promise for each in promised if checker(each.checker).is_about_loss]
+    about_data = [each.promise for each in promised if get_checker(each.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
     settings, ran = run.facts.get("settings"), {row.experiment for row in verdicts if row.verdict != NOT_RUN}
     return FaultRow(
         experiment=experiment.name,
         title=experiment.title,
-        verdict=worst_word(*(each.verdict for each in own)) if own else UNKNOWN,
+        verdict=worst_judgement(*(each.verdict for each in own)) if own else UNKNOWN,
         kept=words.count(PASS),
         promises=len(words) - words.count(NOT_RUN),
         rounds=len(hit),
@@ -151,7 +151,10 @@ def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) 
     ]
     if not all(times):
         return sentence
-    return f"{sentence} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
+    return (
+        f"{sentence} A restart took up to {format_duration(max(times[0]))}, "
+        f"the other rounds up to {format_duration(max(times[1]))}."
+    )
 
 
 def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
@@ -159,14 +162,16 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
     if not rounds or any(store.lost for one in rounds for store in one.stores):
         return
     recorded, course = rounds[0].recorded, rounds[0].course
-    own = settings.get(recorded.led) if isinstance(settings, dict) else None
+    own = settings.get(recorded.led_component) if isinstance(settings, dict) else None
     plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
     is_asynchronous = isinstance(own, dict) and own.get("replication") == "asynchronous"
     if not ((plain and all(each.lost == 0 for each in plain)) or (is_asynchronous and not rounds[0].only_confirmed)):
         return
-    server = class_of(recorded.led)
-    warning = f"Not tried: a crash of {server.title or recorded.led} with lagging replicas, which can lose writes"
-    name = f"{recorded.led}-{server.leading}-lag-kill"
+    server = class_of(recorded.led_component)
+    warning = (
+        f"Not tried: a crash of {server.title or recorded.led_component} with lagging replicas, which can lose writes"
+    )
+    name = f"{recorded.led_component}-{server.leading}-lag-kill"
     if MANAGED_ENDPOINT in recorded.proof:
         yield f"{warning}. That cannot be tried through an endpoint."
     elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
@@ -175,10 +180,10 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
 
 def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     """Yield how long the leader stalled, and what that says about the timeouts of its failover."""
-    stalls = [(one, ended) for one in rounds if _is_blip(one) and (ended := one.recorded.reverted)]
+    stalls = [(one, ended) for one in rounds if _is_blip(one) and (ended := one.recorded.reverted_at)]
     if not stalls:
         return
-    longest = seconds(max(milliseconds(ended - one.recorded.hit_at) for one, ended in stalls))
+    longest = format_duration(max(ns_to_ms(ended - one.recorded.fault_at) for one, ended in stalls))
     names = dict.fromkeys(
         name for wait in rounds[0].course.waits if wait.stage == LEADER_STAGE for name in wait.settings
     )
@@ -193,7 +198,10 @@ def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
 def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     """Yield what an undo did to a server, and how a real full disk differs from ours."""
     notes = [
-        note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())
+        note
+        for one in rounds
+        for event in one.recorded.fault_events("reverted")
+        for note in event.data.get("notes", ())
     ]
     hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
     differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)

@@ -7,14 +7,15 @@ from collections import Counter
 from functools import partial
 
 from chaosblink.recording.snapshot import Snapshot
-from chaosblink.recording.verdicts import NOT_RUN, ORDER, PASS
+from chaosblink.recording.verdicts import DISPLAY_ORDER, NOT_RUN, PASS
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report.diagnosis.broken import first_reasons
 from chaosblink.report.overview import view as shared
 from chaosblink.report.overview.fault_row import FaultRow, lost_data
 from chaosblink.report.overview.summary import Summary
 from chaosblink.report.wording import View
-from chaosblink.signoff.comparison import WORSE, Comparison
+from chaosblink.signoff.comparison import Comparison
+from chaosblink.signoff.figure_change import WORSE
 from chaosblink.signoff.signature import Decision
 
 FAULTS = 6
@@ -46,7 +47,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
 
 def _worry(fault: FaultRow, worse: int) -> tuple[float, ...]:
     """Order by lost data, two leaders, verdict, regressions, allowed losses, no failover, and then outages."""
-    failures = not lost_data(fault), not fault.two_leaders, ORDER.index(fault.verdict)
+    failures = not lost_data(fault), not fault.two_leaders, DISPLAY_ORDER.index(fault.verdict)
     without_logins_ms = fault.logins.figures.get("down") or 0
     return *failures, -worse, not _lost(fault), not fault.caveat, -without_logins_ms, -_share(fault)
 
@@ -81,4 +82,4 @@ def _about(others: list[FaultRow]) -> str:
 def _waived(waiver: Waiver, own: Snapshot) -> str:
     """Return the promise's sentence, from the experiment with the worst verdict; empty if it was not run."""
     covered = [figure for key, figure in own.figures.items() if waiver.covers(key)]
-    return min(covered, key=lambda figure: ORDER.index(figure.verdict)).sentence if covered else ""
+    return min(covered, key=lambda figure: DISPLAY_ORDER.index(figure.verdict)).sentence if covered else ""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX
 from chaosblink.judgement.checkers import readiness
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.recorded_run import Run
@@ -51,8 +51,8 @@ def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope
 
 def _vanished(recorded: Round) -> Iterator[str]:
     where = f"round {recorded.number} of {recorded.experiment}"
-    for store, clause in readiness.vanished(recorded).items():
-        if store in readiness.vanished(recorded, beyond_turnover=True):
+    for store, clause in readiness.stores_that_lost_most_data(recorded).items():
+        if store in readiness.stores_that_lost_most_data(recorded, beyond_turnover=True):
             yield f"Existing data has vanished in {where}: {clause}. If that was on purpose, use --deletes-data."
         else:
             yield f"In {where}, {clause}. Its caches, queues or expiring keys were large enough to explain that."
@@ -109,7 +109,7 @@ def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
             unknown.append(title)
     yield from sentences
     if unknown:
-        yield f"The size of {names(unknown)} is not known."
+        yield f"The size of {join_names(unknown)} is not known."
     if sentences or unknown:
         yield f"The time to rejoin holds only for {'that much' if sentences else 'the present amount of'} data."
 

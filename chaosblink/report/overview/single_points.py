@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from chaosblink.judgement.impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, by_victims
+from chaosblink.judgement.impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, results_by_victims
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.rounds.figures import ExperimentFigures
 from chaosblink.report.wording import title
@@ -38,7 +38,9 @@ class SinglePoints:
 
 def single_points(promised: Mapping[str, Sequence[Verdict]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
     """Sort the victims of all rounds that took servers away."""
-    states_by_victims = by_victims(promised, {each.name: [one.recorded for one in each.rounds] for each in experiments})
+    states_by_victims = results_by_victims(
+        promised, {each.name: [one.recorded for one in each.rounds] for each in experiments}
+    )
     shown = {
         title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in states_by_victims.items()
     }

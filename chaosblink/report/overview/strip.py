@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.impact.downtime import AFTER_HEAL_CHECKER, EACH_OUTAGE_CHECKER, Downtime
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.outages import limit_at_ms
 
@@ -51,7 +51,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
     if worst is None:
         return None
     one, bound_ms, end_ms, led_ms = worst.round, downtime.bound, None, None
-    if downtime.checker == EACH and worst.outage.spans:
+    if downtime.checker == EACH_OUTAGE_CHECKER and worst.outage.spans:
         start, stages = "longest", list[float]()
         spans = [(0.0, max(each.outage.longest_ms for each in downtime.rounds))]
     else:
@@ -59,20 +59,22 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         led_ms = one.recovery.stage("new leader").ms if one.recovery else None
         spans = list(worst.outage.spans)
         bound_ms = limit_at_ms(downtime.checker, downtime.bound, spans, one.recorded)
-        if downtime.checker == AFTER_HEAL and one.recorded.reverted is not None:
-            end_ms = (one.recorded.reverted - one.recorded.hit_at) / 1e6
+        if downtime.checker == AFTER_HEAL_CHECKER and one.recorded.reverted_at is not None:
+            end_ms = (one.recorded.reverted_at - one.recorded.fault_at) / 1e6
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
 
     def place(ms: float) -> float:
         return round(max(ms, 0) / per_percent, 1)
 
-    limit = f"limit {seconds(downtime.bound)}" if end_ms is None else f"limit +{seconds(downtime.bound)}"
+    limit = (
+        f"limit {format_duration(downtime.bound)}" if end_ms is None else f"limit +{format_duration(downtime.bound)}"
+    )
     bound = _mark(place(bound_ms), limit) if bound_ms else None
     who = "same leader" if one.recovery and one.recovery.kind == "restarted in place" else "new leader"
-    leader = None if led_ms is None else _mark(place(led_ms), f"{who} {seconds(led_ms)}")
+    leader = None if led_ms is None else _mark(place(led_ms), f"{who} {format_duration(led_ms)}")
     return Strip(
-        start=start if end_ms is None else f"fault for {seconds(end_ms)}",
+        start=start if end_ms is None else f"fault for {format_duration(end_ms)}",
         outages=[(place(begin), max(place(end - begin), THINNEST)) for begin, end in spans],
         never_back=worst.outage.down_at_end,
         bound=bound,
@@ -80,7 +82,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         stages=[place(ms) for ms in stages],
         fault_end=None if end_ms is None else place(end_ms),
         description=", ".join(
-            [f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]
+            [f"{format_duration(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]
         ),
     )
 

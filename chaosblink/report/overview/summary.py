@@ -12,7 +12,7 @@ from pathlib import Path
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.recording import summary_file
 from chaosblink.recording.recorded_run import Run
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, Verdict
+from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import conditions, outcome_words, stated_load
 from chaosblink.report.diagnosis.broken import Broken, is_skipped_test, not_kept, reasons
 from chaosblink.report.overview import coverage, scope
@@ -112,7 +112,9 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         commit=conditions.commit(run),
         subject=str(run.facts.get("subject") or ""),
         when=conditions.moment(run.facts.get("wall")),
-        faults=sorted(judged.faults.values(), key=lambda fault: (not lost_data(fault), ORDER.index(fault.verdict))),
+        faults=sorted(
+            judged.faults.values(), key=lambda fault: (not lost_data(fault), DISPLAY_ORDER.index(fault.verdict))
+        ),
         broken=not_kept(verdict for verdict in outcome.verdicts if verdict.experiment not in titles),
         not_run=_not_run([row for row in verdicts if not row.is_for_other_platforms], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],

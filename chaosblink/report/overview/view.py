@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, UNKNOWN
 from chaosblink.report.cells import NOT_MEASURED, Cell
 from chaosblink.report.diagnosis.broken import Broken, alike
@@ -56,7 +56,7 @@ class Line(NamedTuple):
 def lines(fault: FaultRow) -> Iterator[Line]:
     """Yield a fault's row, and one for each of the user's applications."""
     ms = fault.logins.figures.get("slowest")
-    slowest = Cell(seconds(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
+    slowest = Cell(format_duration(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
     cells = {"writes": fault.writes, "logins": fault.logins, "slowest": slowest, "data": fault.data}
     yield Line(fault.title, fault.verdict, cells)
     yield from (

@@ -1,6 +1,6 @@
 """Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing.
 
-A round is one injection of a fault, at `hit_at` (ns), and victims are the servers that it hit. Its `Course` has the
+A round is one injection of a fault, at `fault_at` (ns), and victims are the servers that it hit. Its `Course` has the
 moments of the failover, in ms after the fault. A store is one replicated database, and a path is one measuring client.
 A stock client is a client library with its default settings; its operations are in `recorded.applications`.
 
@@ -16,10 +16,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaosblink.history import SERVER_STATES_EVENT, Operation, WallClock, client_kind_of, store_of
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.maintenance import maintenance_data as maintenance_facts
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import SHORTEST_NS
+from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.report.rounds.losses import Loss, losses
@@ -90,21 +90,23 @@ def evidence(recorded: Round, course: Course) -> Evidence:
 def _server_errors(recorded: Round) -> list[tuple[float, str]]:
     """Return the error messages that our clients got after the fault, each with its ms."""
     operations = (*recorded.operations, *recorded.patient)  # the timed clients, and the writers that are not timed
-    return [((op.end - recorded.hit_at) / 1e6, op.said) for op in operations if op.said and op.end > recorded.hit_at]
+    return [
+        ((op.end - recorded.fault_at) / 1e6, op.said) for op in operations if op.said and op.end > recorded.fault_at
+    ]
 
 
 def _calm_ms(recorded: Round) -> float:
     """Return from when on service was normal, in ms after the fault; infinity if it never was.
 
-    That is SHORTEST_NS after the last disturbance: a missing server, a failed operation, or a change of role.
+    That is MIN_WINDOW_NS after the last disturbance: a missing server, a failed operation, or a change of role.
     """
     redundant_ms = recorded.settings.get("redundant_ms")
-    if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted):
+    if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted_at):
         return math.inf
-    all_back_by = max(recorded.reverted, recorded.hit_at + redundant_ms * 1e6)
+    all_back_by = max(recorded.reverted_at, recorded.fault_at + redundant_ms * 1e6)
     failures = (op.end for client in recorded.clients.values() for op in client.operations if op.outcome != "ok")
     last_disturbance = max([all_back_by, *failures, *_role_changes(recorded)])
-    return (last_disturbance + SHORTEST_NS - recorded.hit_at) / 1e6
+    return (last_disturbance + MIN_WINDOW_NS - recorded.fault_at) / 1e6
 
 
 def _role_changes(recorded: Round) -> Iterator[int]:
@@ -135,10 +137,10 @@ def _times(recorded: Round, course: Course) -> Iterator[str]:
     if not (clock := WallClock.of_round(recorded.settings)):
         return
     is_maintenance = maintenance_facts(recorded)  # the user's own command ran in place of a fault
-    beginning = "The maintenance began" if is_maintenance else f"The fault hit {names(victims_of(recorded))}"
+    beginning = "The maintenance began" if is_maintenance else f"The fault hit {join_names(victims_of(recorded))}"
     later_ms = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
-    later = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
-    clauses = [f"{beginning} at {clock.utc_time(recorded.hit_at):%H:%M:%S} UTC"]
+    later = sorted((recorded.fault_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
+    clauses = [f"{beginning} at {clock.utc_time(recorded.fault_at):%H:%M:%S} UTC"]
     clauses += [f"{what} at {clock.utc_time(at):%H:%M:%S}" for at, what in later]
     yield "; ".join(clauses) + "."
 
@@ -156,7 +158,7 @@ def _hung_clients(recorded: Round) -> Iterator[str]:
             hung_by_store.setdefault(store_of(op.path), set()).add(client_kind_of(op.path))
     for store, clients in sorted(hung_by_store.items()):
         yield (
-            f"{names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
+            f"{join_names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
             f"connection. Clients need {class_of(store).advice().if_silent}."
         )
 
@@ -166,11 +168,11 @@ def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
     stuck_ns = _STUCK_MS * 1e6
     if write.end - write.start <= stuck_ns:
         return False
-    waited_from = max(write.start, recorded.hit_at)
-    waited_until = min(write.end, recorded.reverted or write.end)
+    waited_from = max(write.start, recorded.fault_at)
+    waited_until = min(write.end, recorded.reverted_at or write.end)
     latest_end = waited_until - stuck_ns
     earliest_end = latest_end - stuck_ns
-    successes = (op for op in recorded.written if op.outcome == "ok" and store_of(op.path) == store_of(write.path))
+    successes = (op for op in recorded.all_writes if op.outcome == "ok" and store_of(op.path) == store_of(write.path))
     return any(waited_from < op.start < op.end < latest_end and op.end > earliest_end for op in successes)
 
 
@@ -182,12 +184,12 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
         return
     if not course.leader_was_hit or course.restarted or not course.traits.hangs:
         return
-    began_before = recorded.hit_at + min(course.leader_ms, _STUCK_MS) * 1e6
-    fault_end = recorded.hit_at + course.undone_ms * 1e6
+    began_before = recorded.fault_at + min(course.leader_ms, _STUCK_MS) * 1e6
+    fault_end = recorded.fault_at + course.undone_ms * 1e6
     hung = {op.path for op in recorded.applications if op.start < began_before and op.end > fault_end}
     if not (clients := sorted(client_kind_of(path) for path in hung if store_of(path) == course.store)):
         return
-    waited = f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for"
+    waited = f"New connections reached {course.leader}, but the open connections of {join_names(clients)} waited for"
     if course.traits.removes == "node":
         yield (
             f"{waited} the lost node. Give the clients a deadline for each query, because a proxy on that node "
@@ -210,7 +212,7 @@ def _states(recorded: Round) -> Iterator[str]:
             label = f"{state}, by our fault" if is_our_doing else state
             servers_by_state.setdefault(label, []).append(name)
         when = "at the end of the fault" if snapshot["under_fault"] else "at the end of the round"
-        groups = "; ".join(f"{names(servers)} ({state})" for state, servers in servers_by_state.items())
+        groups = "; ".join(f"{join_names(servers)} ({state})" for state, servers in servers_by_state.items())
         yield f"The servers {when}: {groups}."
         for obstacle in list(dict.fromkeys(snapshot["obstacles"]))[:_MAX_OBSTACLES]:
             yield f"{obstacle[0].upper()}{obstacle[1:]}."

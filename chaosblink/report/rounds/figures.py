@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.measured import MeasuredRound, measured_round, readable
+from chaosblink.judgement.impact.measured import MeasuredRound, measure_round, readable_parts
 from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds
 from chaosblink.report.rounds.evidence import Evidence, evidence
 from chaosblink.report.rounds.maintenance import Watched, watched
@@ -114,8 +114,8 @@ def _without_recordings(measured: RoundFigures) -> RoundFigures:
 
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
-    recorded, journal, missing = readable(recorded)
-    measured = measured_round(recorded, journal, missing, class_of(recorded.led).kinds_of_writes)
+    recorded, journal, missing = readable_parts(recorded)
+    measured = measure_round(recorded, journal, missing, class_of(recorded.led_component).kinds_of_writes)
     failover = course(recorded, measured.recovery)
     return RoundFigures(
         **vars(measured),

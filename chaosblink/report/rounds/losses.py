@@ -3,9 +3,9 @@
 That decides which cause the report may name. Writes that the victim (the server that the fault hit) acknowledged before
 it went down point to asynchronous replication. Writes that it acknowledged after its return point to two leaders.
 
-A round is one injection of a fault, at `hit_at`; all moments are in ns. A store is one replicated database, and `Peers`
-holds its servers and their terms as leader. The user's applications count as stores whose names begin with
-USER_PATH_PREFIX.
+A round is one injection of a fault, at `fault_at`; all moments are in ns. A store is one replicated database, and
+`StoreLeadership` holds its servers and their terms as leader. The user's applications count as stores whose names begin
+with USER_PATH_PREFIX.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from math import inf
 
 from chaosblink.history import USER_PATH_PREFIX, Operation, WallClock, store_of
-from chaosblink.judgement.checkers.durability import LEADERS, durability
-from chaosblink.judgement.checkers.leaders import Peers, peers
-from chaosblink.judgement.checkers.maintenance import facts as maintenance_facts
+from chaosblink.judgement.checkers.leaders import StoreLeadership, leadership_of
+from chaosblink.judgement.checkers.maintenance import maintenance_data as maintenance_facts
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.server_copies import LEADER_ROLES, compare_with_final_reads
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.rounds.recovery import hit_stores
 from chaosblink.report.wording import counted
@@ -45,7 +45,7 @@ def losses(recorded: Round) -> list[Loss]:
     lost_by_store = dict(_lost_writes(recorded))
     if not lost_by_store:
         return []
-    hit_components = {component: peers(recorded, store) for store, component in hit_stores(recorded).items()}
+    hit_components = {component: leadership_of(recorded, store) for store, component in hit_stores(recorded).items()}
     result = []
     for store, writes in lost_by_store.items():
         is_application = store.startswith(USER_PATH_PREFIX)  # which may keep its data in any of the stores
@@ -69,10 +69,12 @@ def losses(recorded: Round) -> list[Loss]:
 
 def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
     """Yield each store whose leader lacked acknowledged writes in the final read, with those writes."""
-    written = recorded.written
-    leader_reads = [read for read in recorded.final_reads if read.role in LEADERS]
+    written = recorded.all_writes
+    leader_reads = [read for read in recorded.final_reads if read.role in LEADER_ROLES]
     for store in sorted({read.store for read in recorded.final_reads}):
-        if lost_ids := {write_id for copy in durability(written, leader_reads, store) for write_id in copy.lost}:
+        if lost_ids := {
+            write_id for copy in compare_with_final_reads(written, leader_reads, store) for write_id in copy.lost
+        }:
             yield store, [op for op in written if op.id in lost_ids and store_of(op.path) == store]
 
 
@@ -88,14 +90,14 @@ def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
 
 def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     """Say which servers acknowledged the lost writes, and when in relation to the fault."""
-    group = peers(recorded, store)
+    group = leadership_of(recorded, store)
     servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
     whole_store = (
         f"The {store.removeprefix(USER_PATH_PREFIX)} application" if store.startswith(USER_PATH_PREFIX) else store
     )
     who = " and ".join(servers) or whole_store
-    first_s = (min(op.end for op in writes) - recorded.hit_at) / 1e9  # negative before the fault
-    last_s = (max(op.end for op in writes) - recorded.hit_at) / 1e9
+    first_s = (min(op.end for op in writes) - recorded.fault_at) / 1e9  # negative before the fault
+    last_s = (max(op.end for op in writes) - recorded.fault_at) / 1e9
     if maintenance_facts(recorded):  # the user's own command ran in place of a fault
         side = "before" if last_s < 0 else "into"
         return f"{who} acknowledged the last one {abs(last_s):.0f} s {side} the maintenance."
@@ -117,32 +119,32 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     return f"{who} acknowledged them {when} the fault."
 
 
-def _other_causes(recorded: Round, group: Peers, writes: list[Operation]) -> Iterator[str]:
+def _other_causes(recorded: Round, group: StoreLeadership, writes: list[Operation]) -> Iterator[str]:
     """Yield a sentence for the writes that were lost because the old leader came back."""
-    if (old := group.leader_at(recorded.hit_at)) is None:
+    if (old := group.leader_at(recorded.fault_at)) is None:
         return
     start, end = _split_brain_after_return(recorded, group)
     old_or_unknown = (old.server, "")
     if late := sum(start <= op.end <= end and _acknowledged_by(group, op) in old_or_unknown for op in writes):
         yield f"{late:,} of them came after {old.server} had returned as a leader, beside its successor."
-    final_leaders = {term.server for term in group.watched if group.lasts(term)}
+    final_leaders = {term.server for term in group.observed_terms if group.lasts_to_end(term)}
     if final_leaders == {old.server}:
         for server in sorted(group.answers.keys() - {old.server}):
             if count := sum(_acknowledged_by(group, op) == server for op in writes):
                 yield f"{server} acknowledged {count:,} of them, and then {old.server} took the lead back without them."
 
 
-def _split_brain_after_return(recorded: Round, group: Peers) -> tuple[float, float]:
+def _split_brain_after_return(recorded: Round, group: StoreLeadership) -> tuple[float, float]:
     """Return from when to when a leader that had been down may have led beside its successor; `inf` if never.
 
     It begins when we last saw that leader down, because it may have taken writes before we saw it lead again.
     """
-    for overlap in group.at_once:
+    for overlap in group.two_leader_periods:
         old_leaders_roles = group.answers[overlap.old]
         seen_down = [
             event.at
             for event in old_leaders_roles
-            if event.data.get("down") and recorded.hit_at < event.at < overlap.start
+            if event.data.get("down") and recorded.fault_at < event.at < overlap.start
         ]
         if seen_down:
             overlap_end = overlap.start + overlap.ms * 1e6
@@ -150,15 +152,17 @@ def _split_brain_after_return(recorded: Round, group: Peers) -> tuple[float, flo
     return inf, inf
 
 
-def _acknowledged_by(group: Peers, op: Operation) -> str:
+def _acknowledged_by(group: StoreLeadership, op: Operation) -> str:
     """Return the name of the server that acknowledged a write; empty if that is not known.
 
     An operation has either the server's name, or the identity by which the server calls itself.
     """
-    return op.server if op.server in group.answers else group.named.get(op.server, "")
+    return op.server if op.server in group.answers else group.server_by_identity.get(op.server, "")
 
 
-def _went_with_victim(recorded: Round, group: Peers, writes: list[Operation], store_lost: list[Operation]) -> bool:
+def _went_with_victim(
+    recorded: Round, group: StoreLeadership, writes: list[Operation], store_lost: list[Operation]
+) -> bool:
     """Return whether most of `writes` were lost because a victim went down before it had replicated them.
 
     `store_lost` are the writes that the store of `group` lost. They are the same as `writes`, unless those are an

@@ -1,7 +1,7 @@
 """Words what happened during a watched maintenance, which is a user's own command in place of a fault.
 
 For the report, the command's output goes on one timeline with the clients' interruptions, the lost writes, the new
-leaders and the servers' restarts. The command began at `hit_at` (ns).
+leaders and the servers' restarts. The command began at `fault_at` (ns).
 
 A round is one run of the command, and a store is one replicated database. A server's key is `component/name`. `role`
 events come from our observer, which polls each server; an empty role means that the server did not answer.
@@ -17,14 +17,21 @@ from math import inf
 from typing import Any, NamedTuple
 
 from chaosblink.history import MAINTENANCE, USER_PATH_PREFIX, Event, Operation, store_of
-from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.durability import durability
-from chaosblink.judgement.checkers.facts import names, seconds
-from chaosblink.judgement.checkers.failures import commonest_errors
-from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.maintenance import OUTPUT, changes, facts, interruptions, measuring
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
+from chaosblink.judgement.checkers.facts import format_duration, join_names
+from chaosblink.judgement.checkers.failures import errors_as_suffix
+from chaosblink.judgement.checkers.leaders import leadership_of
+from chaosblink.judgement.checkers.maintenance import (
+    OUTPUT_PREFIX,
+    interruption_spans,
+    maintenance_data,
+    server_changes,
+    timing_clients,
+)
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, joined
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
+from chaosblink.judgement.checkers.spans import merge_spans
+from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 from chaosblink.report.wording import class_of, counted
 
 LINE, HARM, CHANGE = "line", "harm", "change"
@@ -64,7 +71,7 @@ class Watched:
 
 def watched(recorded: Round) -> Watched | None:
     """Return what a round's maintenance did; None if the round had a fault instead."""
-    if not (maintenance := facts(recorded)) or recorded.t0 is None:
+    if not (maintenance := maintenance_data(recorded)) or recorded.t0 is None:
         return None
     new_leaders = list(_leaders(recorded))
     role_changes = list(_role_changes(recorded))
@@ -77,7 +84,7 @@ def watched(recorded: Round) -> Watched | None:
     after = maintenance.get("after") or {}
     # The last word about a server wins: `was away` sorts after `new role`, and comparing the looks outweighs both.
     changed = {change.key: change.how for change in sorted(role_changes, key=lambda change: change.how)}
-    changed |= changes(before, after or before)
+    changed |= server_changes(before, after or before)
     keys = sorted({**before, **after})
     if_no_change = "unchanged" if after else "not known"
     rows = [
@@ -118,7 +125,7 @@ def _changed(servers: dict[str, str]) -> str:
     alike: dict[str, list[str]] = {}
     for key, how in servers.items():
         alike.setdefault(how, []).append(_name(key))
-    parts = [f"{how.capitalize()}: {names(each)}." for how, each in alike.items()]
+    parts = [f"{how.capitalize()}: {join_names(each)}." for how, each in alike.items()]
     return " ".join(parts) or "No server changed: we saw no restart, no new role and no new version."
 
 
@@ -132,13 +139,13 @@ def _longest(entries: list[Entry]) -> Iterator[str]:
 
 
 def _total(recorded: Round) -> Iterator[str]:
-    if spans := interruptions(measuring(recorded), recorded.hit_at):
+    if spans := interruption_spans(timing_clients(recorded), recorded.fault_at):
         total_s = sum(end - start for start, end in spans) / 1e9
-        yield f"In all, {counted(len(spans), 'interruption')} took {seconds(1000 * total_s)}."
+        yield f"In all, {counted(len(spans), 'interruption')} took {format_duration(1000 * total_s)}."
 
 
 def _seconds(recorded: Round, at: int) -> float:
-    return (at - recorded.hit_at) / 1e9
+    return (at - recorded.fault_at) / 1e9
 
 
 def _output(recorded: Round) -> Iterator[Entry]:
@@ -146,9 +153,9 @@ def _output(recorded: Round) -> Iterator[Entry]:
     end_event = None
     last_line_s = 0.0
     for event in recorded.events:
-        if event.kind == "mark" and (text := str(event.data.get("text"))).startswith(OUTPUT):
+        if event.kind == "mark" and (text := str(event.data.get("text"))).startswith(OUTPUT_PREFIX):
             last_line_s = _seconds(recorded, event.at)
-            yield Entry(last_line_s, LINE, text.removeprefix(OUTPUT))
+            yield Entry(last_line_s, LINE, text.removeprefix(OUTPUT_PREFIX))
         elif event.kind == MAINTENANCE and "ends" in event.data:
             end_event = event
     if end_event:
@@ -159,9 +166,9 @@ def _output(recorded: Round) -> Iterator[Entry]:
 
 def _interruptions(recorded: Round) -> Iterator[Entry]:
     """Yield one entry for each time in which any prober of a store, a path or the logins was without service."""
-    for store, same in groupby(measuring(recorded), key=lambda client: store_of(client.path)):
+    for store, same in groupby(timing_clients(recorded), key=lambda client: store_of(client.path)):
         clients = list(same)
-        spans = interruptions(clients, recorded.hit_at)
+        spans = interruption_spans(clients, recorded.fault_at)
         failures = (op for client in clients for op in client.operations if op.outcome != "ok")
         failures_by_span: list[list[Operation]] = [[] for _ in spans]
         for op in failures:  # each belongs to the last interruption that had begun by its start
@@ -169,19 +176,22 @@ def _interruptions(recorded: Round) -> Iterator[Entry]:
                 failures_by_span[spans_begun - 1].append(op)
         for (start, end), failed in zip(spans, failures_by_span, strict=True):
             lasted_s = (end - start) / 1e9
-            what = counted(len(failed), "login" if store == LOGIN else "request") if failed else "nothing"
-            text = f"{store.removeprefix(USER_PATH_PREFIX)}: interrupted for {seconds(1000 * lasted_s)}; {what} failed"
-            yield Entry(_seconds(recorded, start), HARM, text + commonest_errors(failed), lasted_s)
+            what = counted(len(failed), "login" if store == LOGIN_PATH else "request") if failed else "nothing"
+            text = (
+                f"{store.removeprefix(USER_PATH_PREFIX)}: "
+                f"interrupted for {format_duration(1000 * lasted_s)}; {what} failed"
+            )
+            yield Entry(_seconds(recorded, start), HARM, text + errors_as_suffix(failed), lasted_s)
 
 
 def _losses(recorded: Round) -> Iterator[Entry]:
     """Yield an entry for each cluster of lost writes, at the time when the first was acknowledged."""
-    written = recorded.written
+    written = recorded.all_writes
     for store in dict.fromkeys(read.store for read in recorded.final_reads):
-        copies = durability(written, recorded.final_reads, store)  # one for each server
+        copies = compare_with_final_reads(written, recorded.final_reads, store)  # one for each server
         lost_ids = {write_id for copy in copies for write_id in copy.lost + copy.lost_plain}
         times = [op.end for op in written if op.id in lost_ids]
-        for start, end in joined(((at, at) for at in times), SHORTEST_NS):
+        for start, end in merge_spans(((at, at) for at in times), MIN_WINDOW_NS):
             writes = counted(sum(start <= at <= end for at in times), "write")
             text = f"{store.removeprefix(USER_PATH_PREFIX)}: lost {writes}, acknowledged from now until"
             yield Entry(_seconds(recorded, start), HARM, f"{text} {_seconds(recorded, end):.1f} s")
@@ -190,8 +200,8 @@ def _losses(recorded: Round) -> Iterator[Entry]:
 def _leaders(recorded: Round) -> Iterator[Entry]:
     """Yield an entry for each change of leader, in the stores that have one."""
     for store in (each for each in recorded.stores("all") if class_of(each.partition("-")[0]).leading):
-        for old, new in pairwise(peers(recorded, store).watched):
-            if old.server != new.server and new.since > recorded.hit_at:
+        for old, new in pairwise(leadership_of(recorded, store).observed_terms):
+            if old.server != new.server and new.since > recorded.fault_at:
                 text = f"{store}: {new.server} takes over from {old.server}"
                 yield Entry(_seconds(recorded, new.since), CHANGE, text)
 
@@ -204,7 +214,7 @@ def _role_changes(recorded: Round) -> Iterator[_RoleChange]:
             events_by_server.setdefault(f"{event.data['component']}/{event.data['instance']}", []).append(event)
     for key, events in events_by_server.items():
         for old, new in pairwise(_first_event_of_each_state(events)):
-            if _state(old) == _state(new) or new.at <= recorded.hit_at:
+            if _state(old) == _state(new) or new.at <= recorded.fault_at:
                 continue
             role = new.data["role"]
             how = "new role" if role and old.data["role"] not in ("", role) else "was away"
@@ -221,7 +231,7 @@ def _first_event_of_each_state(events: list[Event]) -> Iterator[Event]:
     """Yield the event with which each state of a server begins. A brief silence is only a late answer, and no state."""
     for (role, _), same_state in groupby(events, key=_state):
         series = list(same_state)
-        is_long = series[-1].at - series[0].at > SHORTEST_NS
+        is_long = series[-1].at - series[0].at > MIN_WINDOW_NS
         if role or is_long or any(event.data.get("down") for event in series):
             yield series[0]
 

@@ -3,8 +3,9 @@
 The services are writes, logins and the user's own applications. A round is one injection of the fault. An outage
 consists of interruptions (`spans`), and the first page shows each service's worst round.
 
-A promise sets the limit (`bound`, in ms), and its checker says what that applies to: each interruption (EACH), the time
-after the fault's end (AFTER_HEAL), the time after each wave of faults (LOGINS_AFTER_WAVE), or else their sum.
+A promise sets the limit (`bound`, in ms), and its checker says what that applies to: each interruption
+(EACH_OUTAGE_CHECKER), the time after the fault's end (AFTER_HEAL_CHECKER), the time after each wave of faults
+(LOGINS_AFTER_WAVE_CHECKER), or else their sum.
 """
 
 from __future__ import annotations
@@ -13,15 +14,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from chaosblink.history import USER_PATH_PREFIX, store_of
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.outage import Outage
+from chaosblink.judgement.checkers.client_outage import Outage
+from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH
+from chaosblink.judgement.impact.downtime import AFTER_HEAL_CHECKER, EACH_OUTAGE_CHECKER
 from chaosblink.judgement.impact.fault import Impact
-from chaosblink.judgement.impact.service import LOGINS_AFTER_WAVE, OutageTime
+from chaosblink.judgement.impact.service import LOGINS_AFTER_WAVE_CHECKER, OutageTime
 from chaosblink.report.rounds.figures import RoundFigures
 
-AFTER = {EACH: " at a time", AFTER_HEAL: " after the fault's end", LOGINS_AFTER_WAVE: " after a wave"}
+AFTER = {
+    EACH_OUTAGE_CHECKER: " at a time",
+    AFTER_HEAL_CHECKER: " after the fault's end",
+    LOGINS_AFTER_WAVE_CHECKER: " after a wave",
+}
 """By checker, the words after a limit that applies to only a part of the outage."""
 
 Spans = Sequence[tuple[float, float]]
@@ -52,7 +57,7 @@ class ServiceOutage:
     def _limited_spans(self) -> Spans:
         """The interruptions that can break the limit."""
         spans = self.outage.spans
-        return [_longest(spans)] if spans and self.promised.checker == EACH else spans
+        return [_longest(spans)] if spans and self.promised.checker == EACH_OUTAGE_CHECKER else spans
 
     @property
     def stages_ms(self) -> list[float]:
@@ -64,7 +69,7 @@ class ServiceOutage:
         """The words beside its bar, such as `round 02, logins: 4.8 s (limit 12 s)`."""
         bound = self.promised.bound
         after = AFTER.get(self.promised.checker, "")
-        limit = f" (limit {seconds(bound)}{after})" if bound else ""
+        limit = f" (limit {format_duration(bound)}{after})" if bound else ""
         return f"{self.round.name}, {self.service}: {figure(self.outage)}{', late' if self.is_late else ''}{limit}"
 
 
@@ -86,16 +91,16 @@ def figure(outage: Outage) -> str:
     """Return `4.2 s`, `over 60 s` or `none`."""
     if not outage.ms:
         return "none" if outage.operations else "not measured"
-    return f"over {seconds(outage.ms)}" if outage.failed and not outage.ended else seconds(outage.ms)
+    return f"over {format_duration(outage.ms)}" if outage.failed and not outage.ended else format_duration(outage.ms)
 
 
 def limit_at_ms(checker: str, bound: float | None, spans: Spans, recorded: Round) -> float | None:
     """Return when a promise's bound runs out, in ms after the fault; None if there is no such moment."""
-    if not bound or checker == LOGINS_AFTER_WAVE:
+    if not bound or checker == LOGINS_AFTER_WAVE_CHECKER:
         return None
-    if checker == AFTER_HEAL:
-        return None if recorded.reverted is None else (recorded.reverted - recorded.hit_at) / 1e6 + bound
-    if checker == EACH:
+    if checker == AFTER_HEAL_CHECKER:
+        return None if recorded.reverted_at is None else (recorded.reverted_at - recorded.fault_at) / 1e6 + bound
+    if checker == EACH_OUTAGE_CHECKER:
         return bound + (_longest(spans)[0] if spans else 0)
     # The bound is for the sum of the interruptions, so the time between them does not use it up.
     remaining_ms = bound

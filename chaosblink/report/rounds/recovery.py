@@ -1,8 +1,8 @@
 """Gathers the moments that can explain a round's outage: which server took over and when, and when the fault ended.
 
-The report's diagnosis divides the outage at these moments. A round is one injection of a fault, at `hit_at` (ns), and
+The report's diagnosis divides the outage at these moments. A round is one injection of a fault, at `fault_at` (ns), and
 victims are the servers that it hit. A store is one replicated database, and a component is a product under test.
-`recorded.led` is the component whose leader the fault may change.
+`recorded.led_component` is the component whose leader the fault may change.
 
 A path is one measuring client. The `fresh` one opens a new connection for each write, and the PATIENT_DIRECT one
 bypasses any proxy. A stock client is a client library with its default settings; its operations are in
@@ -19,12 +19,20 @@ from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.components.waits import FailoverWait
 from chaosblink.history import PATIENT_DIRECT, client_kind_of, store_of
 from chaosblink.instances import MANAGED_ENDPOINT
-from chaosblink.judgement.checkers.leaders import peers, roles_by_store
-from chaosblink.judgement.checkers.outage import Outage, outage_of
+from chaosblink.judgement.checkers.client_outage import Outage, outage_of
+from chaosblink.judgement.checkers.leaders import leadership_of, roles_by_store
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.stages import Recovery, Stage, instance_of, leads, ms_after, recovery_of, victims_of
-from chaosblink.recording.clients import unused
-from chaosblink.recording.traits import Traits, traits_of
+from chaosblink.judgement.impact.stages import (
+    Recovery,
+    Stage,
+    instance_of,
+    is_leader_answer,
+    ms_after,
+    recovery_of,
+    victims_of,
+)
+from chaosblink.recording.clients import unused_stock_clients
+from chaosblink.recording.traits import Traits, traits_in_event
 
 BRIEF_MS = 1000.0
 """A stage of an outage that is shorter needs no explanation."""
@@ -73,16 +81,16 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     if stages is None:
         return Course()
     # A fault for any server names no store. If it hit exactly one leader, follow the failover of that one's component.
-    if recorded.led == SERVERS_KEY and len(components := _led_by_victims(recorded)) == 1:
+    if recorded.led_component == SERVERS_KEY and len(components := _led_by_victims(recorded)) == 1:
         narrowed = replace(recorded, settings=recorded.settings | {"led": components[0]})
         return course(narrowed, recovery_of(narrowed))
 
-    injected = recorded.faults("bitten")  # the events that prove that a fault took effect
-    traits = traits_of(injected[0])
-    old_leader = peers(recorded).leader_at(recorded.hit_at)
+    injected = recorded.fault_events("bitten")  # the events that prove that a fault took effect
+    traits = traits_in_event(injected[0])
+    old_leader = leadership_of(recorded).leader_at(recorded.fault_at)
     new_leader = stages.stage("new leader")
     sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
-    undone_at = recorded.undone_at or recorded.reverted
+    undone_at = recorded.undone_at or recorded.reverted_at
     return Course(
         faults=len(injected),
         planned=traits.planned,
@@ -92,13 +100,13 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
         leader_ms=new_leader.ms if sees_servers else None,
         accepted_ms=_accepted_ms(recorded, new_leader),
         followed_ms=_followed_ms(recorded, stages),
-        undone_ms=None if undone_at is None else ms_after(undone_at, recorded.hit_at),
+        undone_ms=None if undone_at is None else ms_after(undone_at, recorded.fault_at),
         slowest_stock_client=_slowest_stock_client(recorded),
         waits=_waits(recorded),
         fault=str(injected[0].data.get("fault")),
         held=recorded.undone_at is not None,
         leader=new_leader.who,
-        component=recorded.led,
+        component=recorded.led_component,
         store=recorded.store,
         traits=traits,
     )
@@ -110,15 +118,15 @@ def _waits(recorded: Round) -> tuple[FailoverWait, ...]:
         waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[FailoverWait, ...])
     except msgspec.ValidationError:
         return ()
-    return tuple(wait for wait in waits if wait.component in ("", recorded.led))
+    return tuple(wait for wait in waits if wait.component in ("", recorded.led_component))
 
 
 def _slowest_stock_client(recorded: Round) -> tuple[str, float]:
     """Return the name of the store's stock client that needed longest to recover, and its ms."""
     paths = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
     # `recorded.clients` lacks the libraries that the user's applications do not use.
-    clients = recorded.clients | {client.path: client for client in unused(recorded.applications)}
-    outages = [(client_kind_of(path), _ended_ms(outage_of(clients[path], recorded.hit_at))) for path in sorted(paths)]
+    clients = recorded.clients | {client.path: client for client in unused_stock_clients(recorded.applications)}
+    outages = [(client_kind_of(path), _ended_ms(outage_of(clients[path], recorded.fault_at))) for path in sorted(paths)]
     return max(outages, key=lambda name_and_ms: name_and_ms[1], default=("", 0.0))
 
 
@@ -131,7 +139,7 @@ def _followed_ms(recorded: Round, stages: Recovery) -> float | None:
     """Return when new connections worked again; None if they never did, or were not tried."""
     if not (fresh := recorded.clients.get(f"{recorded.store}/fresh")):
         return None
-    outage = outage_of(fresh, recorded.hit_at)
+    outage = outage_of(fresh, recorded.fault_at)
     if not outage.failures.recovered:
         return None
     first_interruption_end = next((end for _, end in outage.spans), 0.0)
@@ -141,7 +149,7 @@ def _followed_ms(recorded: Round, stages: Recovery) -> float | None:
 
 def hit_stores(recorded: Round) -> dict[str, str]:
     """Return the store under fault and every other one that has a victim, each with its component."""
-    victims, stores = victims_of(recorded), {recorded.store: recorded.led}
+    victims, stores = victims_of(recorded), {recorded.store: recorded.led_component}
     for store, roles in roles_by_store(recorded).items():
         if any(instance_of(event) in victims for event in roles):
             stores[store] = str(roles[0].data["component"])
@@ -152,9 +160,13 @@ def _led_by_victims(recorded: Round) -> list[str]:
     """Return the components whose leader the fault has hit."""
     victims = victims_of(recorded)
     last_roles = {
-        instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at
+        instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.fault_at
     }
-    return [str(event.data["component"]) for name, event in last_roles.items() if name in victims and leads(event)]
+    return [
+        str(event.data["component"])
+        for name, event in last_roles.items()
+        if name in victims and is_leader_answer(event)
+    ]
 
 
 def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
@@ -165,8 +177,8 @@ def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
     if leader.ms is None:
         return None
     brief_ns = BRIEF_MS * 1e6
-    led_at = recorded.hit_at + leader.ms * 1e6
-    answered = [op for op in recorded.written if op.server == leader.who and op.end > led_at]
+    led_at = recorded.fault_at + leader.ms * 1e6
+    answered = [op for op in recorded.all_writes if op.server == leader.who and op.end > led_at]
     first_ack = min((op.end for op in answered if op.outcome == "ok"), default=0)
     if first_ack - led_at < brief_ns:
         return None
@@ -174,4 +186,4 @@ def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
     refused = any(op.outcome == "fail" and first_ack - brief_ns <= op.end <= first_ack for op in answered)
     direct = [op for op in answered if op.outcome == "ok" and client_kind_of(op.path) == PATIENT_DIRECT]
     kept_waiting = any(op.start <= first_ack - brief_ns and op.end <= first_ack + brief_ns / 2 for op in direct)
-    return ms_after(first_ack, recorded.hit_at) if refused or kept_waiting else None
+    return ms_after(first_ack, recorded.fault_at) if refused or kept_waiting else None

@@ -3,7 +3,7 @@
 The report uses it to explain failed logins that no failover accounts for. Two clients log in: a prober at a fixed
 interval, and Locust as background load. The servers' changes come from `role` events, which our observer records by
 polling each server; an empty role means that it did not answer. Victims are the servers that the fault hit. Times are
-in ns, and `t0` and `hit_at` are the moment of the fault.
+in ns, and `t0` and `fault_at` are the moment of the fault.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from typing import NamedTuple
 
 from chaosblink.components import LEADER_ROLES
 from chaosblink.history import LOCUST_PATH, Event, Operation
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.logins import PATH, logins
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.judgement.checkers.logins import PATH, count_logins
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import by_outcome
+from chaosblink.judgement.checkers.windows import split_by_outcome
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.recording.traits import traits_of
+from chaosblink.recording.traits import traits_in_event
 from chaosblink.report.wording import counted
 
 _SOON_NS = 2_000_000_000
@@ -61,7 +61,7 @@ class FailedLogins:
 
 def failed_logins(recorded: Round) -> FailedLogins | None:
     """Return the logins that failed after the fault, except those in flight when it hit; None if there were none."""
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     failed, by_change = _failures_by_change(recorded)
     if not failed:
         return None
@@ -90,9 +90,9 @@ def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_Change,
     latest_first = sorted(_changes_while_served(recorded), reverse=True)
     failed: list[Operation] = []
     by_change: dict[_Change, list[Operation]] = {}
-    for client in recorded.users_of(PATH):
-        counted_ids = {id(op) for op in logins(recorded, client.path).failed if op.end > recorded.hit_at}
-        for series in by_outcome(client.operations):
+    for client in recorded.clients_for(PATH):
+        counted_ids = {id(op) for op in count_logins(recorded, client.path).failed if op.end > recorded.fault_at}
+        for series in split_by_outcome(client.operations):
             if not (failures := [op for op in series if id(op) in counted_ids]):
                 continue
             failed += failures
@@ -103,8 +103,8 @@ def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_Change,
 
 def _changes_while_served(recorded: Round) -> Iterator[_Change]:
     """Yield the changes at which logins worked. A server that returns in the middle of an outage has not caused it."""
-    t0 = recorded.hit_at
-    prober = recorded.users_of(PATH)[0]
+    t0 = recorded.fault_at
+    prober = recorded.clients_for(PATH)[0]
     outages = [(t0 + start_ms * 1e6, t0 + end_ms * 1e6) for start_ms, end_ms in outage_of(prober, t0).failures.spans]
     failure_times = [op.end for op in prober.operations if op.outcome != "ok"]
 
@@ -134,8 +134,8 @@ def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
     """Say how many logins failed how soon after a change."""
     kinds = Counter("background request" if op.path == LOCUST_PATH else "login" for op in failed)
     what = " and ".join(counted(count, kind) for kind, count in kinds.items())
-    within = seconds(max(_OBSERVER_LAG_NS, *(op.end - change.at for op in failed)) / 1e6)
-    when = f", {seconds((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _OBSERVER_LAG_NS else ""
+    within = format_duration(max(_OBSERVER_LAG_NS, *(op.end - change.at for op in failed)) / 1e6)
+    when = f", {format_duration((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _OBSERVER_LAG_NS else ""
     return f"{what} failed within {within} after {change.server} {change.verb}{when}."
 
 
@@ -144,25 +144,25 @@ def _changes(recorded: Round) -> Iterator[_Change]:
     roles_by_server: dict[str, list[Event]] = {}
     for event in (each for each in recorded.events if each.kind == "role"):
         roles_by_server.setdefault(str(event.data.get("instance")), []).append(event)
-    t0 = recorded.hit_at
+    t0 = recorded.fault_at
     victims = victims_of(recorded)
     for server, events in roles_by_server.items():
         yield from (each for each in _observed(server, events, t0, server in victims) if each.at >= t0)
 
     # If the fault takes its victims away, we know when they left. Kubernetes tells a pod before it removes it.
-    removes = traits_of(recorded.faults("bitten")[0]).removes
+    removes = traits_in_event(recorded.fault_events("bitten")[0]).removes
     if not removes:
         return
     for server in victims:
         if not _was_leader(recorded, server):
             yield _Change(t0, server, _TOLD if removes == "pod" else _LEFT)
-        if server not in roles_by_server and recorded.reverted:  # the observer does not ask every kind of server
-            yield _Change(recorded.reverted, server, _RETURNED)
+        if server not in roles_by_server and recorded.reverted_at:  # the observer does not ask every kind of server
+            yield _Change(recorded.reverted_at, server, _RETURNED)
 
 
 def _was_leader(recorded: Round, server: str) -> bool:
     """Return whether a server was a leader at some time before the fault."""
-    before = (each.data for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at)
+    before = (each.data for each in recorded.events if each.kind == "role" and each.at < recorded.fault_at)
     return any(each.get("instance") == server and each.get("role") in LEADER_ROLES for each in before)
 
 

@@ -41,12 +41,12 @@ class ChartTarget(Target):
         These are the servers' versions, the products that we replace with imitations (stand-ins), the names by which
         the report calls things (`words`), and the optional files that each round records.
         """
-        from chaosblink.recording.files import ADDED  # only a run needs it
+        from chaosblink.recording.files import OPTIONAL_RECORDINGS  # only a run needs it
 
         facts: dict[str, Any] = {"versions": self.versions(COMPONENT_CLASSES), "words": promised.WORDS}
         facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
         if identity.runs_real_zitadel(self.settings):  # only then is the use of the cache recorded
-            facts["records"] = list(ADDED)
+            facts["records"] = list(OPTIONAL_RECORDINGS)
         return facts
 
     def option_for_fewer_servers(self) -> str:

@@ -47,7 +47,7 @@ def test_only_new_findings_and_missing_data_are_reported(
     verdict = Verdict(fault, LOSS, "", "redis", 0, None, "writes", Measured([lost]), word, "lost", [], "")
     (tmp_path / "verdicts.json").write_text(json.dumps([verdict.to_json()]))
     (tmp_path / "run.json").write_text('{"wall": "2026-01-01"}')
-    with circumstances.changed(tmp_path) as stored:
+    with circumstances.editing(tmp_path) as stored:
         stored.known = known.read(measure.known_findings("safest"))
     assert measure.surprises(tmp_path) == [f"{fault}/{LOSS}: {word}: lost"] * is_new
 

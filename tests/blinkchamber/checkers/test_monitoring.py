@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from chaosblink.history import Event
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 
 SECOND = 1_000_000_000
@@ -31,7 +31,7 @@ def value(seconds: float, number: float) -> Event:
 
 
 def judged(name: str, case: Round, **arguments: Any) -> tuple[str, float | None]:
-    found = checker(name).check(case, 74000.0 if name == "alert" else 30.0, **arguments)
+    found = get_checker(name).check(case, 74000.0 if name == "alert" else 30.0, **arguments)
     return found.verdict, found.measured
 
 

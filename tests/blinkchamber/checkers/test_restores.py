@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import Event, FinalRead, Operation
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 
 SECOND = 1_000_000_000
@@ -37,7 +37,7 @@ def judged(name: str, bound: float, reads: list[FinalRead], seconds: float = 3.0
         events.append(Event(90 * SECOND, "backup", {"store": store}))
         events.append(Event(T0 + 9, "restored", {"store": store, "seconds": seconds}))
     case = Round("x", 1, Path(), {"paths": PATHS}, [*BEFORE, *LATER, REFUSED], events, restored=reads)
-    found = checker(name).check(case, bound)
+    found = get_checker(name).check(case, bound)
     return found.verdict, found.measured
 
 
@@ -72,7 +72,9 @@ def test_a_store_without_a_write_before_its_backup_proves_nothing() -> None:
     events = [Event(90 * SECOND, "backup", {"store": store}) for store in ("postgresql", "redis")]
     reads = [WHOLE[0], replace(WHOLE[1], ids=[])]
     case = Round("x", 1, Path(), {"paths": PATHS}, BEFORE[:3], [*events, Event(T0, "fault", {"event": "bitten"})])
-    assert checker("restored").check(replace(case, restored=reads), 10_000).why.startswith("no write to redis-1 was")
+    assert (
+        get_checker("restored").check(replace(case, restored=reads), 10_000).why.startswith("no write to redis-1 was")
+    )
 
 
 def test_the_slowest_store_counts() -> None:

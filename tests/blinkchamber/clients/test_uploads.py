@@ -12,7 +12,7 @@ import pytest
 from blinkchamber.clients.film import box_with_id, id_in_last_box
 from blinkchamber.clients.videoapp import _chunk_ids_of_film
 from chaosblink.history import FinalRead, Operation
-from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 
 FILM = b"what is played"
 IDS = ["run-1", "run-2"]
@@ -59,7 +59,9 @@ WHOLE = [b"film" + box_with_id(IDS[0]), box_with_id(IDS[1])]
 )
 def test_the_checker_objects(read: Callable[[], list[str]], lost: list[str], twice: list[str]) -> None:
     operations = [Operation("videoapp/upload", "upload", each, 0, 0, 1, "ok") for each in IDS]
-    (copy,) = durability(operations, [FinalRead("videoapp", "videoapp-0", "active", 2, read())], "videoapp")
+    (copy,) = compare_with_final_reads(
+        operations, [FinalRead("videoapp", "videoapp-0", "active", 2, read())], "videoapp"
+    )
     assert (copy.lost, copy.duplicates) == (lost, twice)
 
 

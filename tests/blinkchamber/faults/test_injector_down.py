@@ -8,7 +8,7 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
-from chaosblink.judgement.checkers.proof import proven
+from chaosblink.judgement.checkers.proof import proven_victims
 from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 REFUSED = 'failed calling webhook "vault.hashicorp.com": connection refused'
@@ -34,7 +34,7 @@ def test_without_the_injector_a_replacement_pod_is_refused(
     assert set(effect.proof["gone"]) == injectors
     assert (effect.proof["refused"], effect.proof["made"], effect.proof["endpoints"]) == (REFUSED, [], 0)
     assert effect.proof["begun_at"] <= effect.t0 <= gone["gone_before"]
-    assert proven(effect.proof) == [gone["instance"]]
+    assert proven_victims(effect.proof) == [gone["instance"]]
     assert any("vault-agent-injector is set to 0 pods instead of 2" in line for line in residue(target))
     rollback(target)
     assert injector.scaled == [0, 2]

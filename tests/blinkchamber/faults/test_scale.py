@@ -16,7 +16,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, rollback, undo
 from chaosblink.injection.injection import inject
-from chaosblink.judgement.checkers.proof import proven
+from chaosblink.judgement.checkers.proof import proven_victims
 from chaosblink.platforms.kubernetes.api import api_for_context
 from chaosblink.waiting import Timeout, until
 from tests.support.kubernetes.fake_api import CONTEXT
@@ -39,7 +39,7 @@ def test_the_added_pod_is_proven_by_its_new_uid(identity: FakeDeployment, target
     assert {entry["uid"] for entry in effect.proof["victims"]} == old
     assert {entry["beside"] for entry in effect.proof["victims"]} == {new}
     assert (effect.proof["ready_before"], effect.proof["ready_after"]) == (2, 3)
-    assert proven(effect.proof) == ["zitadel-1", "zitadel-2"]
+    assert proven_victims(effect.proof) == ["zitadel-1", "zitadel-2"]
     assert before <= effect.t0 == effect.proof["bracket"]["earliest"] <= effect.proof["bracket"]["latest"]
     assert any("is set to 3 pods instead of 2" in line for line in residue(target))
     assert rollback(target) == ["scale of identity/* (zitadel-1, zitadel-2): undone, nothing is left"]

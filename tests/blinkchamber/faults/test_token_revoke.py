@@ -13,7 +13,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
-from chaosblink.judgement.checkers.proof import proven
+from chaosblink.judgement.checkers.proof import proven_victims
 from chaosblink.platforms import PlatformError
 from tests.support.kubernetes.fake_account import FakeAccount
 from tests.support.kubernetes.fake_cluster import FakeCluster
@@ -35,7 +35,7 @@ def test_revoked_tokens_are_seen_refused_and_every_pod_gets_another(
     assert identity.uids() == old
     assert account.rehearsed == 1
     assert effect.proof["account"] == {"revoked": "account-life-1", "now": "account-life-2"}
-    assert proven(effect.proof) == ["zitadel-1", "zitadel-2"]
+    assert proven_victims(effect.proof) == ["zitadel-1", "zitadel-2"]
     assert {pod for _, pod in account.tokens.values()} == old
     assert account.body["metadata"] == body["metadata"]
     assert any("zitadel-1 holds a revoked token" in line for line in residue(target))

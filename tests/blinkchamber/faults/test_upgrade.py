@@ -14,7 +14,7 @@ from chaosblink.faults import pods
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
-from chaosblink.judgement.checkers.proof import proven
+from chaosblink.judgement.checkers.proof import proven_victims
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.agent_client import Reply
@@ -57,7 +57,7 @@ def host(cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.Monkey
 
 def test_every_victim_is_proven_to_be_replaced(target: ReleaseTarget, host: Host) -> None:
     effect = inject(target, "upgrade", "postgresql/*", values=VALUES)
-    assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert proven_victims(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
     assert (effect.proof["release"]["revision"], effect.proof["values"]) == (2, VALUES)
     assert "other values" in " ".join(residue(target))
     (line,) = rollback(target)
@@ -79,7 +79,7 @@ def test_an_upgrade_may_only_add_pods(
     monkeypatch.setattr(host, "ask", ask)
     host.rolls = False
     effect = inject(target, "upgrade", "postgresql/*", values=VALUES)
-    assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert proven_victims(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
     assert [entry["beside"] for entry in effect.proof["victims"]] == [["postgresql-3"]] * 3
 
 

@@ -13,11 +13,11 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.experiments.options import Options
 from chaosblink.history import LOCUST_PATH, Arrival, Event
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact import served
 from chaosblink.publish.earlier import Earlier
-from chaosblink.recording.clients import gathered
+from chaosblink.recording.clients import build_clients
 from chaosblink.report import highest_load, stated_load
 from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, load_search, rates, run
@@ -88,7 +88,7 @@ def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
 
 def test_an_outage_ends_when_arriving_people_are_served_although_earlier_ones_still_hang() -> None:
     sent = [{"start": at * SECOND, "end": (at + 10 * (at < 4)) * SECOND, "ok": at >= 4} for at in range(1, 30)]
-    took = [outage_of(gathered({}, (), (), sent, (), arrives)[LOCUST_PATH], 0).ms for arrives in (True, False)]
+    took = [outage_of(build_clients({}, (), (), sent, (), arrives)[LOCUST_PATH], 0).ms for arrives in (True, False)]
     assert took == [4000, 13000]
 
 
@@ -96,7 +96,7 @@ def test_people_whom_the_generator_left_out_are_not_blamed_on_the_platform() -> 
     recorded = Round("kill", 1, Path(), events=[Event(5, "fault", {"event": "bitten"})])
     became = [("in", 1), ("in", 2), ("gave up", 3), ("crowded", 0), ("behind", 0)]
     recorded.arrivals = [Arrival(1, 2, "in", 1, 9), *(Arrival(6, 7, *each, 9) for each in became)]
-    said = stated_load.of_people([served.people(recorded)])
+    said = stated_load.of_people([served.count_people_by_outcome(recorded)])
     assert said.startswith("Of 4 people who came to log in, 2 never got in; 1 had to retry or wait over 5 s.")
     assert said.endswith("fell behind and left out 1 of the planned people.")
     assert stated_load.of_people([Counter()]) == ""

@@ -15,7 +15,7 @@ from chaosblink.injection import driver, injection, journal
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.instances import Service
-from chaosblink.judgement.checkers.proof import proven
+from chaosblink.judgement.checkers.proof import proven_victims
 from chaosblink.platforms import PlatformError
 from tests.support.kubernetes import fake_api
 from tests.support.kubernetes.fake_cluster import FakeCluster
@@ -36,7 +36,7 @@ def test_a_deleted_pod_is_proven_gone_by_its_uid(cluster: FakeCluster, target: R
     assert told(effect)[name]["uid"] != cluster.uid(name)
     assert name != "postgresql-0" or told(effect)[name]["uid"] == old
     assert before <= effect.t0 <= told(effect)[name]["ending_before"] <= told(effect)[name]["gone_before"]
-    assert proven(effect.proof) == [name]
+    assert proven_victims(effect.proof) == [name]
     assert cluster.grace == [30]
     assert rollback(target) == [f"pod-delete of postgresql/any ({name}): undone, nothing is left"]
     assert residue(target) == []
@@ -46,7 +46,7 @@ def test_a_forced_deletion_has_no_grace_period(cluster: FakeCluster, target: Rel
     effect = inject(target, "pod-delete", "postgresql/*", force=True)
     assert cluster.grace == [0, 0, 0]
     assert effect.proof["force"] is True
-    assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert proven_victims(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
 
 
 def test_a_pod_that_took_over_a_name_is_not_deleted(cluster: FakeCluster, target: ReleaseTarget) -> None:
@@ -103,7 +103,7 @@ def test_old_pods_that_outlive_the_rollout_are_awaited(cluster: FakeCluster, tar
     old = {name: cluster.uid(name) for name in cluster.pods}
     effect = inject(target, "rolling-restart", "postgresql/*")
     assert {name: entry["uid"] for name, entry in told(effect).items()} == old
-    assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert proven_victims(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
 
 
 def test_a_rollout_that_replaces_no_pod_fails(

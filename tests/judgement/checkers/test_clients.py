@@ -8,8 +8,10 @@ import pytest
 
 from chaosblink.history import Arrival, Event, Operation, Outcome
 from chaosblink.judgement.checkers import logins
-from chaosblink.judgement.checkers.coverage import disturbance, load_gap, others_share
+from chaosblink.judgement.checkers.coverage import why_load_is_unproven
+from chaosblink.judgement.checkers.late_clients import describe_disturbance
 from chaosblink.judgement.checkers.logins import bystanders
+from chaosblink.judgement.checkers.other_programs import others_cpu_share
 from chaosblink.judgement.checkers.proof import recording
 from chaosblink.judgement.checkers.rounds import Round
 from tests.support.synthetic_history import T0, a_round, around, history
@@ -131,7 +133,7 @@ def test_only_a_round_of_an_early_release_may_lack_the_file_of_its_load(settings
 def test_load_must_last_to_the_end_of_the_round(until_s: int, verdict: str) -> None:
     recorded = a_round(steady_logins())
     recorded.load = [request for request in recorded.load if request["end"] <= T0 + until_s * SECOND]
-    assert ("stopped" in str(load_gap(recorded))) == (verdict == "unknown")
+    assert ("stopped" in str(why_load_is_unproven(recorded))) == (verdict == "unknown")
     assert recording.check(recorded, 20).verdict == verdict
 
 
@@ -158,7 +160,7 @@ def test_fewer_probes_excuse_a_silent_load_only_if_its_users_pause_for_longer(
     recorded = a_round(around([("ok", 25)], "login", interval_ms), paths={"login": {"interval_ms": interval_ms}})
     recorded.load = [request for request in recorded.load if request["end"] <= T0 + 9 * SECOND]
     recorded.arrivals = [Arrival(T0, T0 + SECOND, "in", 1, 22)] * arrives
-    assert ("Locust stopped" in str(load_gap(recorded))) == stopped
+    assert ("Locust stopped" in str(why_load_is_unproven(recorded))) == stopped
 
 
 def test_nine_successes_before_t0_are_too_few() -> None:
@@ -205,11 +207,11 @@ def test_an_empty_history_or_no_path_in_focus_does_not_count() -> None:
 
 
 def test_a_calm_machine_does_not_disturb() -> None:
-    assert disturbance(a_round(around([("ok", 5)]), [Event(T0, "tick", {"late": 250 * MS})])) == ""
+    assert describe_disturbance(a_round(around([("ok", 5)]), [Event(T0, "tick", {"late": 250 * MS})])) == ""
 
 
 def test_a_tick_too_late_disturbs() -> None:
-    assert "251 ms late" in disturbance(a_round([], [Event(T0, "tick", {"late": 251 * MS})]))
+    assert "251 ms late" in describe_disturbance(a_round([], [Event(T0, "tick", {"late": 251 * MS})]))
 
 
 def test_six_percent_of_late_starts_disturb_and_five_do_not() -> None:
@@ -219,13 +221,13 @@ def test_six_percent_of_late_starts_disturb_and_five_do_not() -> None:
     def late(share: int) -> list[Operation]:
         return [replace(op, start=op.due + 51 * MS) if n < share else op for n, op in enumerate(operations)]
 
-    assert disturbance(a_round(late(50))) == ""
-    assert "5.1%" in disturbance(a_round(late(51)))
+    assert describe_disturbance(a_round(late(50))) == ""
+    assert "5.1%" in describe_disturbance(a_round(late(51)))
 
 
 def test_a_round_may_carry_its_own_threshold() -> None:
     tick = Event(T0 + SECOND, "tick", {"late": 300 * MS})
-    assert disturbance(a_round([], [tick], disturbed_threshold=400)) == ""
+    assert describe_disturbance(a_round([], [tick], disturbed_threshold=400)) == ""
 
 
 def used_by_others(percent: float, begins_s: float, ends_s: float, cores: int = 2) -> list[Event]:
@@ -239,23 +241,25 @@ def used_by_others(percent: float, begins_s: float, ends_s: float, cores: int = 
 
 
 def test_other_programs_are_measured_for_ten_seconds_after_the_fault() -> None:
-    assert others_share(a_round([], used_by_others(120, -10, 20))) == pytest.approx(0.6)
-    assert others_share(a_round([], used_by_others(120, -10, 20, cores=8))) == pytest.approx(0.15)
-    assert others_share(a_round([], used_by_others(120, 1, 6))) == pytest.approx(0.31)
+    assert others_cpu_share(a_round([], used_by_others(120, -10, 20))) == pytest.approx(0.6)
+    assert others_cpu_share(a_round([], used_by_others(120, -10, 20, cores=8))) == pytest.approx(0.15)
+    assert others_cpu_share(a_round([], used_by_others(120, 1, 6))) == pytest.approx(0.31)
 
 
 @pytest.mark.parametrize(("begins_s", "ends_s"), [(-9, 0), (10.25, 20)])
 def test_other_load_at_another_time_does_not_count(begins_s: float, ends_s: float) -> None:
-    assert others_share(a_round([], used_by_others(120, begins_s, ends_s))) == pytest.approx(0.02)
+    assert others_cpu_share(a_round([], used_by_others(120, begins_s, ends_s))) == pytest.approx(0.02)
 
 
 def test_a_busy_instance_does_not_count_as_other_load() -> None:
     events = [Event(event.at, "cpu", {**event.data, "instance": "vault-0"}) for event in used_by_others(150, 0, 20)]
-    assert others_share(a_round([], events)) == 0
+    assert others_cpu_share(a_round([], events)) == 0
 
 
 def test_a_longer_round_has_no_more_chances_to_be_disturbed() -> None:
     operations = around([("ok", 30)])
     late = [replace(op, start=op.due + 51 * MS) if op.due > T0 + 10 * SECOND else op for op in operations]
-    assert disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 900 * MS})])) == ""
-    assert disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 1100 * MS})])), "it began in time"
+    assert describe_disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 900 * MS})])) == ""
+    assert describe_disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 1100 * MS})])), (
+        "it began in time"
+    )

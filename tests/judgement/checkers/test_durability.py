@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from chaosblink.history import FinalRead, Operation, Outcome
 from chaosblink.judgement.checkers import durability as checker
-from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 from tests.support.synthetic_history import a_round
 
 SERVERS = ("postgresql-0", "postgresql-1", "postgresql-2")
@@ -123,7 +123,9 @@ def test_bystanders_are_judged_apart_from_the_store_under_fault() -> None:
 
 def test_the_edges_redis_entrance_writes_into_set_one() -> None:
     operations = [op("r", path="redis-master/persistent")]
-    [copy] = durability(operations, [FinalRead("redis-1", "redis-master-0", "master", 9, ["r"])], "redis-1")
+    [copy] = compare_with_final_reads(
+        operations, [FinalRead("redis-1", "redis-master-0", "master", 9, ["r"])], "redis-1"
+    )
     assert (copy.acknowledged, copy.wrong) == (1, set())
 
 
@@ -134,7 +136,9 @@ def test_the_edges_redis_entrance_writes_into_set_one() -> None:
 )
 def test_exactly_the_wrong_ones_are_named(outcomes: dict[str, Outcome], data: st.DataObject) -> None:
     held = data.draw(st.lists(st.sampled_from(sorted(outcomes))))
-    [copy] = durability([op(name, outcome) for name, outcome in outcomes.items()], reads(*held)[:1], "postgresql")
+    [copy] = compare_with_final_reads(
+        [op(name, outcome) for name, outcome in outcomes.items()], reads(*held)[:1], "postgresql"
+    )
     assert set(copy.lost) == {name for name, outcome in outcomes.items() if outcome == "ok"} - set(held)
     assert set(copy.phantoms) == {name for name, outcome in outcomes.items() if outcome == "fail"} & set(held)
     assert set(copy.duplicates) == {name for name in held if held.count(name) > 1}
@@ -152,7 +156,7 @@ def test_it_agrees_with_trying_every_set_of_writes_that_may_have_happened() -> N
         ]
         for counts in product(range(3), repeat=4):
             held = [name for name, count in zip("abcx", counts, strict=True) for _ in range(count)]
-            [copy] = durability(history, reads(*held)[:1], "postgresql")
+            [copy] = compare_with_final_reads(history, reads(*held)[:1], "postgresql")
             assert (held in possible) == (not copy.wrong)
             assert copy.unwritten == (["x"] if "x" in held else [])
 

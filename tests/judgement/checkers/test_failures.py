@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaosblink.history import Operation, Outcome
-from chaosblink.judgement.checkers.failures import Failures, failures_of
+from chaosblink.judgement.checkers.failures import Failures, failures_after
 from chaosblink.recording.clients import Client
 from tests.support.synthetic_history import T0, TOOK, history
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -19,7 +19,7 @@ PATH = "postgresql/persistent"
 
 
 def failures(operations: list[Operation]) -> Failures:
-    return failures_of(Client(PATH, sorted(operations, key=lambda op: op.start)), T0)
+    return failures_after(Client(PATH, sorted(operations, key=lambda op: op.start)), T0)
 
 
 def test_a_path_that_never_failed_has_no_failures() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import Event, Operation, append_records
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import FORM_LOGINS
 
@@ -33,6 +33,6 @@ def test_the_forms_must_work_before_and_after_the_fault(
         start, ended = 5 * number * SECOND, ("ok", "") if sign == "+" else ("fail", "name:500")
         append_records(tmp_path / FORM_LOGINS, [Operation("forms", "login", "", start, start, start + SECOND, *ended)])
     recorded = Round("kill", 1, tmp_path, events=[Event(8 * SECOND, "fault", {"event": "bitten"})])
-    found = checker("form_logins")(recorded, 12000)
+    found = get_checker("form_logins")(recorded, 12000)
     assert (found.verdict, found.measured) == (verdict, measured)
     assert says in found.why

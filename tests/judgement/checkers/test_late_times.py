@@ -13,11 +13,11 @@ from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import Slowness
-from chaosblink.judgement.reruns import is_late
-from chaosblink.judgement.verdicts import check_rounds
+from chaosblink.judgement.experiment_verdicts import judge_rounds
+from chaosblink.judgement.reruns import failed_only_on_time
 from chaosblink.recording.files import HISTORY
 from chaosblink.recording.recorded_run import Run, RunExperiment
-from chaosblink.recording.round_rules import CURRENT, RoundRules
+from chaosblink.recording.round_rules import CURRENT_RELEASE, RoundRules
 from chaosblink.report.graphs import chart_round
 from tests.support.recordings.late_times import (
     BACK,
@@ -96,7 +96,7 @@ def test_the_table(away_s, work, idle, verdict, too_small):
 
 @pytest.mark.parametrize(
     ("before", "after", "rules", "verdict"),
-    [(0.1, 0.1, CURRENT, "not timed"), (0.2, 0, CURRENT, "fail"), (0.1, 0.1, (0, 7), "fail")],
+    [(0.1, 0.1, CURRENT_RELEASE, "not timed"), (0.2, 0, CURRENT_RELEASE, "fail"), (0.1, 0.1, (0, 7), "fail")],
     ids=["full before the fault", "full only from the fault on", "stored by an earlier release"],
 )
 def test_fast_cores_excuse_a_late_time_only_if_they_were_full_before(before, after, rules, verdict):
@@ -111,7 +111,7 @@ def test_fast_cores_excuse_a_late_time_only_if_they_were_full_before(before, aft
 
 def test_full_cores_excuse_no_prompt_error():
     failing = recorded(machine(idle=0), ("fail", 2))
-    found = judged(NONE_FAILS, replace(failing, rules=RoundRules.of({"rules": list(CURRENT)})))
+    found = judged(NONE_FAILS, replace(failing, rules=RoundRules.of({"rules": list(CURRENT_RELEASE)})))
     assert found.verdict == "fail"
     assert "cores were full before the fault" in found.why
 
@@ -202,7 +202,7 @@ def test_where_no_operation_may_fail_the_timeouts_of_a_slow_stretch_do_not_count
 def test_a_slow_machine_excuses_ten_seconds_of_timeouts(seconds, verdict):
     found = judged(NONE_FAILS, timing_out(recorded(machine(ALWAYS), ("ok", 4), ("fail", seconds))))
     assert found.verdict == verdict
-    assert is_late("fail", found.measured, "steady")
+    assert failed_only_on_time("fail", found.measured, "steady")
 
 
 @pytest.mark.parametrize("idle", [0.2, 0])
@@ -210,7 +210,7 @@ def test_a_slow_machine_excuses_ten_seconds_of_timeouts(seconds, verdict):
 def test_nothing_excuses_prompt_errors(about, idle):
     found = judged(about, recorded(machine(ALWAYS, idle=idle), ("ok", 4), ("fail", 4)))
     assert found.verdict == "fail"
-    assert not is_late("fail", found.measured, about.checker)
+    assert not failed_only_on_time("fail", found.measured, about.checker)
 
 
 @pytest.mark.parametrize(("pause_s", "verdict"), [(1, "not timed"), (10, "fail")])
@@ -326,8 +326,8 @@ def test_a_thin_recording_or_a_missing_file_is_unknown_on_a_slow_machine(away_s:
 def test_a_round_is_repeated_if_our_clients_could_have_missed_a_breach(about, away_s, stall_ms, verdict):
     made = recorded([*machine(ALWAYS), Event(T0 + 9 * SECOND, "tick", {"late": stall_ms * MS})], ("fail", away_s))
     assert judged(about, made).verdict == verdict
-    checked = check_rounds(Run(Path()), RunExperiment(EXPERIMENT, [made]), [about])
-    assert list(attempts.due(checked, strict=True)) == [made.number] * (verdict == "not timed")
+    checked = judge_rounds(Run(Path()), RunExperiment(EXPERIMENT, [made]), [about])
+    assert list(attempts.rounds_to_repeat(checked, strict=True)) == [made.number] * (verdict == "not timed")
 
 
 def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:

@@ -69,20 +69,22 @@ FAILED_OVER = [
 
 
 def test_a_failover_is_reported_with_the_time_of_the_new_leader() -> None:
-    found = failover.leadership(a_round([], FAILED_OVER))
+    found = failover.find_failover(a_round([], FAILED_OVER))
     assert (found.kind, found.promotions, found.new_leader) == ("failed over", ["postgresql-1"], "postgresql-1")
     assert found.new_leader_ms == 2998.0
 
 
 def test_an_old_leader_that_resumes_restarted_in_place() -> None:
-    found = failover.leadership(
+    found = failover.find_failover(
         a_round([], [*BEFORE, role(40, "postgresql-0", ""), role(900, "postgresql-0", "primary")])
     )
     assert (found.kind, found.promotions) == ("restarted in place", ["postgresql-0"])
 
 
 def test_a_restart_too_fast_to_be_seen_is_a_restart_in_place() -> None:
-    assert failover.leadership(a_round([], [*BEFORE, role(50, "postgresql-0", "primary")])).kind == "restarted in place"
+    assert (
+        failover.find_failover(a_round([], [*BEFORE, role(50, "postgresql-0", "primary")])).kind == "restarted in place"
+    )
 
 
 def test_an_old_leader_that_resumes_before_another_is_promoted_makes_two_changes() -> None:
@@ -118,12 +120,12 @@ def test_timeouts_are_no_leader_change_if_the_same_process_answers_again(silence
 
 
 def test_an_old_leader_that_comes_back_as_leader_beside_the_new_one_is_a_second_change() -> None:
-    found = failover.leadership(a_round([], [*FAILED_OVER[:-1], role(9000, "postgresql-0", "primary")]))
+    found = failover.find_failover(a_round([], [*FAILED_OVER[:-1], role(9000, "postgresql-0", "primary")]))
     assert found.kind == "several failovers"
 
 
 def test_a_third_leader_is_a_second_failover() -> None:
-    found = failover.leadership(a_round([], [*FAILED_OVER, role(12_000, "postgresql-2", "primary")]))
+    found = failover.find_failover(a_round([], [*FAILED_OVER, role(12_000, "postgresql-2", "primary")]))
     assert found.promotions == ["postgresql-1", "postgresql-2"]
 
 
@@ -147,7 +149,7 @@ def test_other_redis_sets_and_components_do_not_count() -> None:
 
 def test_the_new_leader_is_the_successor_although_the_old_one_still_claims_to_lead() -> None:
     cut_off = [*BEFORE, role(50, "postgresql-0", "primary"), role(20_000, "postgresql-1", "primary")]
-    found = failover.leadership(a_round([], cut_off))
+    found = failover.find_failover(a_round([], cut_off))
     assert (found.kind, found.new_leader, found.new_leader_ms) == ("failed over", "postgresql-1", 19_998.0)
 
 
@@ -181,8 +183,8 @@ def test_a_claim_counts_if_it_lasts_or_if_the_successor_stepped_down_for_it() ->
 def test_a_leader_that_only_restarted_is_told_from_a_failover() -> None:
     def killed(victim: str, roles: list[Event]) -> bool:
         recorded = a_round(SERVED[:1], roles)
-        recorded.faults("bitten")[0].data["proof"] = {"victims": [{"instance": victim, "gone_at": T0}]}
-        return failover.only_restarted(recorded)
+        recorded.fault_events("bitten")[0].data["proof"] = {"victims": [{"instance": victim, "gone_at": T0}]}
+        return failover.leader_only_restarted(recorded)
 
     resumed = [*BEFORE, role(40, "postgresql-0", ""), role(900, "postgresql-0", "primary")]
     assert killed("postgresql-0", resumed)

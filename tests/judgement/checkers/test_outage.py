@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 from chaosblink.history import LOCUST_PATH, Event, HistoryError, Operation, append_records, read_operations
 from chaosblink.judgement.checkers import logins
 from chaosblink.judgement.checkers import outage as checker
-from chaosblink.judgement.checkers.outage import Outage, outage_of
+from chaosblink.judgement.checkers.client_outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.clients import Client
-from chaosblink.recording.round_rules import CURRENT
+from chaosblink.recording.round_rules import CURRENT_RELEASE
 from tests.support.synthetic_history import T0, a_round, around, held, history
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -25,7 +25,7 @@ PATH = "postgresql/persistent"
 
 
 def new_round(*contents: Any, **settings: Any) -> Round:
-    return a_round(*contents, **({"rules": CURRENT} | settings))
+    return a_round(*contents, **({"rules": CURRENT_RELEASE} | settings))
 
 
 def outage(operations: list[Operation], path: str = PATH, **client: Any) -> Outage:
@@ -147,7 +147,7 @@ def test_the_figure_covers_every_second_without_a_success_to_within_one_interval
 @pytest.mark.parametrize("judge", [checker.check, checker.each_outage, checker.after_heal])
 @pytest.mark.parametrize(
     ("rules", "bound", "expected"),
-    [(CURRENT, 4000, ("fail", 4800)), (CURRENT, 5000, ("pass", 4800)), ((0, 7), 4000, ("pass", 0))],
+    [(CURRENT_RELEASE, 4000, ("fail", 4800)), (CURRENT_RELEASE, 5000, ("pass", 4800)), ((0, 7), 4000, ("pass", 0))],
 )
 def test_held_logins_count_against_the_bound_except_in_older_rounds(judge, rules, bound, expected) -> None:
     operations = held(around([("ok", 20)], "login", 200), 0, 4.8)
@@ -161,7 +161,7 @@ def test_held_logins_keep_the_promise_that_none_fails() -> None:
     assert logins.check(recorded, 0).verdict == checker.check(recorded, 0, paths=["login"]).verdict == "pass"
 
 
-@pytest.mark.parametrize(("rules", "measured"), [(CURRENT, 3000), ((0, 7), 5000)])
+@pytest.mark.parametrize(("rules", "measured"), [(CURRENT_RELEASE, 3000), ((0, 7), 5000)])
 def test_only_older_rounds_count_the_service_before_the_first_failure(rules: tuple, measured: int) -> None:
     recorded = new_round(around([("ok", 2), ("fail", 1), ("ok", 4), ("fail", 2), ("ok", 5)]), rules=rules)
     assert checker.check(recorded, 6000, paths=[PATH]).measured == pytest.approx(measured, abs=30)

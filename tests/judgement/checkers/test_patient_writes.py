@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.history import FinalRead, Operation
 from chaosblink.judgement.checkers import durability, plain_writes, single_leader
-from chaosblink.products.redis.redis_writes import Tally, redis_writes
+from chaosblink.products.redis.redis_writes import WriteTally, redis_writes
 from chaosblink.recording import round_folder
 from tests.support.synthetic_history import SECOND, T0, a_round
 
@@ -61,14 +61,14 @@ def test_a_patient_path_that_did_not_work_before_the_fault_is_missing_data():
 def test_the_file_of_patient_writes_is_needed_only_in_a_round_that_had_them(tmp_path):
     for settings, missing in (({}, ""), ({"patient_paths": [DIRECT]}, "patient.jsonl is missing")):
         (tmp_path / "round.json").write_text(json.dumps(settings))
-        assert round_folder.load(tmp_path).lacks("patient.jsonl") == missing
+        assert round_folder.load(tmp_path).why_unusable("patient.jsonl") == missing
 
 
 def test_lost_plain_writes_are_counted_and_named_but_break_no_promise():
     one = recorded(write("gone", PLAIN, 25))
     assert lost(one).verdict == single_leader.check(one, 0).verdict == "pass"
     assert "1 of 2 further writes without WAIT were lost" in lost(one).why
-    assert redis_writes(one) == {"plain": Tally(2, 1), "confirmed": Tally(3, 0)}
+    assert redis_writes(one) == {"plain": WriteTally(2, 1), "confirmed": WriteTally(3, 0)}
 
 
 def test_a_refused_plain_write_must_not_be_stored():
@@ -79,8 +79,8 @@ def test_a_refused_plain_write_must_not_be_stored():
 def test_a_round_of_an_earlier_release_has_one_kind_of_writes(tmp_path, wait, kind):
     (tmp_path / "workload.json").write_text(json.dumps({"redis": {"wait": wait}}))
     one = replace(recorded(early=[]), folder=tmp_path)
-    assert redis_writes(one) == {kind: Tally(2, 0)}
-    assert redis_writes(replace(one, final_reads=[])) == {kind: Tally(2, None)}
+    assert redis_writes(one) == {kind: WriteTally(2, 0)}
+    assert redis_writes(replace(one, final_reads=[])) == {kind: WriteTally(2, None)}
 
 
 CONFIRMED = "redis-1/patient-confirmed"
@@ -117,4 +117,4 @@ def test_no_confirmed_write_may_be_lost_however_near_the_fault():
 
 
 def test_the_wait_for_a_replica_is_reported_with_the_confirmed_writes():
-    assert redis_writes(beside_confirmed()) == {"plain": Tally(2, 0), "confirmed": Tally(2, 0, 21000.0)}
+    assert redis_writes(beside_confirmed()) == {"plain": WriteTally(2, 0), "confirmed": WriteTally(2, 0, 21000.0)}

@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.history import Arrival, append_records
 from chaosblink.judgement.checkers import people, proof
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.verdicts import judge
 from chaosblink.recording.files import ARRIVALS
 from chaosblink.recording.recorded_run import read_run
@@ -47,7 +47,7 @@ def note(place, /, **facts):
 
 
 def person(recorded, due_s, outcome):
-    due = recorded.hit_at + int(due_s * SECOND)
+    due = recorded.fault_at + int(due_s * SECOND)
     return Arrival(due, due + (outcome != "crowded") * SECOND, outcome, 1, 22)
 
 
@@ -63,7 +63,7 @@ def amiss(run):
 
 @pytest.mark.parametrize("outcome", ["gave up", "crowded"])
 def test_only_an_outage_of_logins_excuses_a_person_who_never_gets_in(recorded, outcome):
-    back_s = outage_of(recorded.clients["login"], recorded.hit_at).ms / 1000
+    back_s = outage_of(recorded.clients["login"], recorded.fault_at).ms / 1000
     assert back_s > 1
 
     def verdict(due_s, **arguments):
@@ -125,7 +125,7 @@ def test_a_recording_that_lacks_its_last_line_is_missing_evidence(run, name):
 @pytest.mark.parametrize(("start_s", "end_s"), [(1, 999), (-999, 12), (8, 16)])
 def test_people_must_be_recorded_for_as_long_as_requests(recorded, start_s, end_s):
     whole = replace(recorded, arrivals=crowd(recorded))
-    left = [each for each in whole.arrivals if not start_s < (each.due - recorded.hit_at) / SECOND < end_s]
+    left = [each for each in whole.arrivals if not start_s < (each.due - recorded.fault_at) / SECOND < end_s]
     for check, bound in ((people.check, 0), (proof.recording, 20)):
         assert check(whole, bound).verdict == "pass"
         found = check(replace(whole, arrivals=left), bound)
@@ -136,7 +136,7 @@ def with_failures(recorded, logins, requests=()):
     """Return the round with a crowd, in which only the logins and requests in these spans (s) fail."""
 
     def fails(start, spans):
-        return any(first < (start - recorded.hit_at) / SECOND < last for first, last in spans)
+        return any(first < (start - recorded.fault_at) / SECOND < last for first, last in spans)
 
     operations = [
         replace(op, end=op.start + SECOND // 100, outcome="fail" if fails(op.start, logins) else "ok")
@@ -154,7 +154,7 @@ def with_people(recorded, *dues_s):
 
 def test_service_between_two_failures_excuses_no_person(recorded):
     flapping = with_failures(recorded, [(0, 0.5), (4.8, 5.3)])
-    found = outage_of(flapping.clients["login"], flapping.hit_at)
+    found = outage_of(flapping.clients["login"], flapping.fault_at)
     assert found.ms < 2000 < 5000 < found.failures.recovery_ms
     assert [people.check(with_people(flapping, due), 0).verdict for due in (0.3, 2.5, 5.2)] == ["pass", "fail", "pass"]
 

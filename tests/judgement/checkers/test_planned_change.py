@@ -9,7 +9,7 @@ import pytest
 from chaosblink.history import Event, append_records
 from chaosblink.judgement.checkers import planned_change
 from chaosblink.recording.round_folder import load
-from chaosblink.recording.round_rules import CURRENT
+from chaosblink.recording.round_rules import CURRENT_RELEASE
 from tests.support.synthetic_history import T0, around, held
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -49,7 +49,7 @@ def test_medians_are_compared(compared):
 
 def test_an_untimed_or_spoilt_attempt_is_left_out_of_the_median(compared, tmp_path):
     assert compared(crash=[6], planned=[9, 8, 2]).verdict == "fail"
-    planned_change._cost.cache_clear()
+    planned_change._downtime_of_round.cache_clear()
     spoilt = {"own_trouble": {"why": "our own disk was full", "since": T0, "damaged": []}}
     for number, more in ((2, spoilt), (3, {})):
         file = tmp_path / PLANNED / f"round-{number:02d}/round.json"
@@ -58,8 +58,8 @@ def test_an_untimed_or_spoilt_attempt_is_left_out_of_the_median(compared, tmp_pa
 
 
 def test_a_repeat_on_a_slow_machine_does_not_replace_a_timed_attempt(compared, tmp_path):
-    compared(crash=[6], planned=[2, 8], rules=CURRENT)
-    planned_change._cost.cache_clear()
+    compared(crash=[6], planned=[2, 8], rules=CURRENT_RELEASE)
+    planned_change._downtime_of_round.cache_clear()
     repeat = tmp_path / PLANNED / "round-02"
     facts = json.loads((repeat / "round.json").read_text())
     (repeat / "round.json").write_text(json.dumps(facts | {"repeats": 1, "retimes": True}))
@@ -68,7 +68,7 @@ def test_a_repeat_on_a_slow_machine_does_not_replace_a_timed_attempt(compared, t
     assert compared(planned=[]).why.startswith("2.0 s (median), 33")
 
 
-@pytest.mark.parametrize(("rules", "verdict"), [(CURRENT, "fail"), ((0, 7), "pass")])
+@pytest.mark.parametrize(("rules", "verdict"), [(CURRENT_RELEASE, "fail"), ((0, 7), "pass")])
 def test_a_hand_over_that_holds_its_writes_costs_that_time(compared, rules, verdict):
     assert compared(crash=[4], planned=[3], holds=True, rules=rules).verdict == verdict
 

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import Event, FinalRead, HistoryError, read_operations, to_json_line
-from chaosblink.judgement.checkers import UnknownChecker, checker, proof
+from chaosblink.judgement.checkers import UnknownChecker, get_checker, proof
+from chaosblink.judgement.checkers.full_redundancy import redundancy
 from chaosblink.judgement.checkers.outage import below_configured, configured
-from chaosblink.judgement.checkers.proof import redundancy, residue
+from chaosblink.judgement.checkers.proof import residue
 from chaosblink.recording.round_folder import load
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND
@@ -140,7 +141,7 @@ def test_an_outage_above_the_configured_bound_fails() -> None:
 def test_missing_files_are_problems_and_not_errors(tmp_path: Path) -> None:
     recorded = load(tmp_path / "x" / "round-07")
     assert (recorded.experiment, recorded.number) == ("x", 7)
-    assert "folder" in recorded.lacks()
+    assert "folder" in recorded.why_unusable()
     (tmp_path / "round.json").write_text("[]")
     assert "not a JSON object" in load(tmp_path).problems["round.json"]
 
@@ -163,7 +164,7 @@ def test_a_foreign_line_is_named(tmp_path: Path, line: str) -> None:
 @pytest.mark.parametrize("name", ["no_such_checker", "finding", "../outage"])
 def test_a_checker_is_a_module_with_a_check(name: str) -> None:
     with pytest.raises(UnknownChecker):
-        checker(name)
+        get_checker(name)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from math import inf
 import pytest
 
 from chaosblink.judgement.checkers import register
-from chaosblink.judgement.checkers.register import Access, Undecided, contradiction
+from chaosblink.judgement.checkers.register import Access, Undecided, find_contradiction
 
 
 def wrote(value: str, start: float, end: float = inf, key: str = "a") -> Access:
@@ -63,7 +63,7 @@ def test_it_agrees_with_trying_every_order_and_names_only_what_is_needed() -> No
     chance, sizes = random.Random(28), set()
     for _ in range(3000):
         accesses = history(chance)
-        part = contradiction(accesses)
+        part = find_contradiction(accesses)
         assert has_an_order(accesses) == (not part)
         assert {*part} <= {*accesses}
         assert not part or not has_an_order(part)
@@ -84,7 +84,7 @@ def test_it_agrees_with_trying_every_order_and_names_only_what_is_needed() -> No
     ],
 )
 def test_what_an_order_explains_is_no_contradiction(accesses: list[Access]) -> None:
-    assert contradiction(accesses) == []
+    assert find_contradiction(accesses) == []
 
 
 @pytest.mark.parametrize(
@@ -101,24 +101,24 @@ def test_what_an_order_explains_is_no_contradiction(accesses: list[Access]) -> N
 def test_the_contradiction_is_found_among_much_else(part: list[Access]) -> None:
     later = [wrote(str(at), at, at + 5) for at in range(100, 1000, 10)]
     other = [wrote("x", 0, 1, "b"), found("x", 2, 3, "b")]
-    assert sorted(contradiction([*other, *later, *part])) == sorted(part)
+    assert sorted(find_contradiction([*other, *later, *part])) == sorted(part)
 
 
 def test_a_value_that_was_written_twice_is_undecided() -> None:
     with pytest.raises(Undecided, match="a value was written twice"):
-        contradiction([wrote("x", 0, 1), wrote("x", 2, 3)])
+        find_contradiction([wrote("x", 0, 1), wrote("x", 2, 3)])
 
 
 def test_an_undecided_key_does_not_hide_the_contradiction_of_another() -> None:
     stale = [wrote("x", 0, 1, "b"), found("", 2, 3, "b")]
-    assert sorted(contradiction([wrote("x", 0, 1), wrote("x", 2, 3), *stale])) == sorted(stale)
+    assert sorted(find_contradiction([wrote("x", 0, 1), wrote("x", 2, 3), *stale])) == sorted(stale)
 
 
 def test_a_history_that_is_too_long_is_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(register, "MOST", 3)
+    monkeypatch.setattr(register, "MAX_ACCESSES", 3)
     accesses = [wrote(str(at), at, at + 1) for at in range(4)]
-    assert contradiction(accesses[:3]) == []
+    assert find_contradiction(accesses[:3]) == []
     with pytest.raises(Undecided, match="more than 3 reads and writes"):
-        contradiction(accesses)
+        find_contradiction(accesses)
     with pytest.raises(Undecided):  # it stops reading at the limit
-        contradiction(wrote(str(at), at, at + 1) for at in count())
+        find_contradiction(wrote(str(at), at, at + 1) for at in count())

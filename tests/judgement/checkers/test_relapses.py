@@ -48,7 +48,7 @@ def test_only_new_failures_that_last_break_normal_service(operations, verdict):
 @pytest.mark.parametrize(("path", "bad", "enough"), [(LOGIN, [20], 51), (LOGIN, [1], 12), (ORDERS, [1], 52)])
 def test_a_round_goes_on_while_it_is_in_doubt(path, bad, enough):
     def doubts(bad, until):
-        return relapses.doubts(a_round(history(path, bad, until=until)).clients.values(), T0, T0)
+        return relapses.reasons_to_keep_watching(a_round(history(path, bad, until=until)).clients.values(), T0, T0)
 
     assert doubts(bad, enough - 2)
     assert not doubts(bad, enough)
@@ -69,7 +69,7 @@ def test_an_expired_token_is_not_blamed_on_the_fault(reason, start, end, advice)
         return outage.check(recorded, 10_000, paths=[ORDERS])
 
     recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 2 * end)], reason))
-    found = client_errors.refusal(recorded, check(recorded), check) or check(recorded)
+    found = client_errors.excuse_refused_requests(recorded, check(recorded), check) or check(recorded)
     assert (found.verdict, advice in found.why) == ("unknown" if advice else "fail", True)
 
 
@@ -82,4 +82,4 @@ def test_the_token_is_not_blamed_if_nothing_was_served_since_a_store_was_hit(rul
     recorded.settings["component"] = "postgresql"
     recorded.rules = RoundRules.of({"rules": rules})
     recorded.settings["paths"]["postgresql/fresh"] = {}
-    assert bool(client_errors.refusal(recorded, check(recorded), check)) == blamed
+    assert bool(client_errors.excuse_refused_requests(recorded, check(recorded), check)) == blamed

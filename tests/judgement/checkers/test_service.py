@@ -6,7 +6,8 @@ import pytest
 
 from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH, Operation
 from chaosblink.judgement.checkers import outage
-from chaosblink.judgement.checkers.service import normal_service, phases
+from chaosblink.judgement.checkers.round_phases import service_by_phase
+from chaosblink.judgement.checkers.service import normal_service
 from tests.support.recordings.service import PATH, recorded, slowed
 from tests.support.synthetic_history import T0
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -126,9 +127,9 @@ def test_a_request_that_fails_now_and_then_is_unavailable_all_that_time():
 
 
 def test_the_phases_end_with_the_fault_and_with_full_redundancy():
-    before, during, after = phases(recorded(redundant_ms=6000), PATH).values()
+    before, during, after = service_by_phase(recorded(redundant_ms=6000), PATH).values()
     assert (before.per_second, before.bad, before.median_ms) == (10, 0, 2)
     assert (during.operations, during.bad, during.per_second) == (60, 30, 5)
     assert (after.operations, after.p99_ms) == (240, 2)
-    assert phases(recorded(), LOCUST_PATH)["after"].bad == 0
-    assert phases(recorded(), "absent") is None
+    assert service_by_phase(recorded(), LOCUST_PATH)["after"].bad == 0
+    assert service_by_phase(recorded(), "absent") is None

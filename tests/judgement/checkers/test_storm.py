@@ -8,7 +8,7 @@ import pytest
 from chaosblink.experiments import for_platform
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_loss, storm_redundancy
 from chaosblink.platforms.file.method_settings import FileSettings
@@ -122,5 +122,5 @@ def test_a_platform_file_s_redis_may_lose_writes_only_with_may_lose(may_lose, se
     description = FileSettings({"redis": may_lose})
     chosen = for_platform.experiments_from_methods(description, [])["storm"]
     promised = for_platform.promises_for([chosen], description, {"redis": 1})
-    [promise] = [each for each in promised if checker(each.checker).is_about_loss]
-    assert checker(promise.checker).check(losing(second), promise.bound, **promise.arguments).verdict == verdict
+    [promise] = [each for each in promised if get_checker(each.checker).is_about_loss]
+    assert get_checker(promise.checker).check(losing(second), promise.bound, **promise.arguments).verdict == verdict

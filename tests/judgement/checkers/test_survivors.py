@@ -10,12 +10,13 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers import failover, single_leader
 from chaosblink.judgement.checkers.durability import bounded_loss
-from chaosblink.judgement.checkers.failover import leader_stays, steps_down
+from chaosblink.judgement.checkers.failover import leader_stays
+from chaosblink.judgement.checkers.full_redundancy import redundancy
 from chaosblink.judgement.checkers.logins import steady
+from chaosblink.judgement.checkers.majority import no_majority
 from chaosblink.judgement.checkers.outage import after_heal
-from chaosblink.judgement.checkers.proof import redundancy
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.single_leader import no_majority
+from chaosblink.judgement.checkers.step_down import steps_down
 from chaosblink.recording.readiness import Readiness, Reading, Size
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -263,7 +264,7 @@ def test_writes_until_the_last_victim_dies_count_as_before_the_fault() -> None:
     recorded = redis_round([500])
     assert bounded(recorded, "before", 1000).verdict == "fail"
     recorded.operations = [replace(operation, server="redis-master-1") for operation in recorded.operations]
-    [bite] = recorded.faults("bitten")
+    [bite] = recorded.fault_events("bitten")
     bite.data["proof"] = {"victims": [{"instance": "redis-master-1", "gone_at": T0 + 600 * MS}]}
     finding = bounded(recorded, "before", 1000)
     assert (finding.verdict, finding.measured) == ("pass", 0)
@@ -300,7 +301,7 @@ def two_dead(operations: list[Operation], back_ms: float | None = 2000, **proof:
     away = [role(60, name, "", "vault") for name in VICTIMS]
     answers = [] if back_ms is None else [role(back_ms, "vault-2", "sealed", "vault")]
     recorded = a_round(operations, [*away, *answers], component="vault", selector="vault/any:2", victims=VICTIMS)
-    [bite] = recorded.faults("bitten")
+    [bite] = recorded.fault_events("bitten")
     bite.data["proof"] = {"victims": entries} | proof
     return recorded
 

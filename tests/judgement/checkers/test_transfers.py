@@ -12,9 +12,9 @@ import pytest
 from chaosblink.history import Operation, Outcome, Transfer, append_records, read_transfers
 from chaosblink.judgement.checkers import transfers as checker
 from chaosblink.judgement.checkers.finding import Finding
-from chaosblink.judgement.checkers.transfers import not_one_by_one
+from chaosblink.judgement.checkers.transfers import unserializable_transfers
 from chaosblink.judgement.promises import load
-from chaosblink.judgement.verdicts import WHOLE, judge
+from chaosblink.judgement.verdicts import EVIDENCE_COMPLETE_ID, judge
 from chaosblink.recording.files import TRANSFERS
 from tests.support.synthetic_history import T0, a_round
 from tests.support.synthetic_run import build
@@ -65,7 +65,7 @@ def test_it_agrees_with_trying_every_order_and_names_only_what_is_needed() -> No
     chance, sizes = random.Random(28), set()
     for _ in range(3000):
         done, unsure = some_transfers(chance)
-        part = not_one_by_one(done, unsure)
+        part = unserializable_transfers(done, unsure)
         others = [each.id for each in done if each not in part]
         assert can_be_one_by_one(done, unsure) == (not part)
         assert not part or not can_be_one_by_one(part, [*unsure, *others])
@@ -119,7 +119,7 @@ def test_both_checks_together_agree_with_trying_every_order_that_the_clock_allow
 def test_a_loss_behind_a_transfer_without_an_answer_is_named() -> None:
     """The second and third transfers are lost, and the next one times out."""
     done = [transfer("x", "", 0), transfer("y", "x", 1), transfer("z", "y", 2), transfer("again", "unsure", 2)]
-    assert [each.id for each in not_one_by_one(done, ["unsure"])] == ["y", "again"]
+    assert [each.id for each in unserializable_transfers(done, ["unsure"])] == ["y", "again"]
 
 
 def operation(second: int, outcome: Outcome = "ok") -> Operation:
@@ -193,12 +193,12 @@ def test_a_transfer_that_found_only_half_of_another_is_named() -> None:
     ],
 )
 def test_a_right_total_does_not_hide_wrong_balances(part: list[Transfer]) -> None:
-    assert not_one_by_one(part, ["unsure"]) == part
+    assert unserializable_transfers(part, ["unsure"]) == part
 
 
 def test_a_round_beyond_the_limit_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checker, "MOST", 6)
-    monkeypatch.setattr("chaosblink.judgement.checkers.register.MOST", 6)
+    monkeypatch.setattr(checker, "MAX_ACCESSES", 6)
+    monkeypatch.setattr("chaosblink.judgement.checkers.register.MAX_ACCESSES", 6)
     assert judged(sound()) == (
         Finding("unknown", None, "there are more than 6 transfers"),
         Finding("unknown", None, "there are more than 6 reads and writes"),
@@ -226,7 +226,9 @@ def test_a_run_folder_is_judged_by_its_transfers_unless_its_release_did_not_reco
     mine = [promise for promise in load() if promise.checker in ("transfers", "reads_in_order")]
 
     def verdicts() -> list[str]:
-        return [verdict.verdict for verdict in judge(run, mine) if verdict.promise not in ("none", WHOLE)]
+        return [
+            verdict.verdict for verdict in judge(run, mine) if verdict.promise not in ("none", EVIDENCE_COMPLETE_ID)
+        ]
 
     assert verdicts() == ["pass", "pass"]
     *others, before, last = read_transfers(file)

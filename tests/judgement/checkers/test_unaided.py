@@ -7,9 +7,9 @@ import pytest
 
 from chaosblink.history import Event, append_records
 from chaosblink.injection.round_timeline import waiting_file_for
-from chaosblink.judgement import promises
+from chaosblink.judgement import run_promises
 from chaosblink.judgement.checkers import outage
-from chaosblink.judgement.checkers.proof import redundancy
+from chaosblink.judgement.checkers.full_redundancy import redundancy
 from chaosblink.judgement.checkers.unaided import recovers_unaided
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.files import HOLD
@@ -93,5 +93,5 @@ def test_service_is_not_overdue_by_a_bystanders_bound_if_its_own_counts_from_the
     def promise(checker, bound, **arguments):
         return Promise(checker, "any", "redis", ["thaw"], checker, bound, "ms", "any", "any", arguments)
 
-    promises.store(tmp_path, [promise("applications", 3000), promise("after_heal", 15_000, paths=[PATH])])
+    run_promises.store_promises(tmp_path, [promise("applications", 3000), promise("after_heal", 15_000, paths=[PATH])])
     assert fault_hold.longest_bound_s(tmp_path, "thaw", "local") == 15

@@ -9,9 +9,10 @@ import pytest
 
 from chaosblink.history import Event, FinalRead, Operation, Transfer
 from chaosblink.judgement.checkers import failover, single_leader, transfers
-from chaosblink.judgement.checkers.failover import leader_stays, steps_down
-from chaosblink.judgement.checkers.leaders import two_leaders
+from chaosblink.judgement.checkers.failover import leader_stays
+from chaosblink.judgement.checkers.leaders import all_two_leader_periods
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.step_down import steps_down
 from tests.support.synthetic_history import T0, a_round, role
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -57,11 +58,11 @@ THAWS = {0: TIMED_OUT, 20: "primary", 22: DOWN, 40: "standby"}
 
 def test_an_orderly_failover_has_no_two_leaders() -> None:
     recorded = held({0: DOWN, 25: "standby"})
-    assert (verdicts(recorded), two_leaders(recorded)) == (["pass"] * 3, [])
+    assert (verdicts(recorded), all_two_leader_periods(recorded)) == (["pass"] * 3, [])
 
 
 def test_a_leader_that_stops_right_after_its_hand_over_does_not_lead_while_it_is_down() -> None:
-    [both] = two_leaders(held({6: DOWN, 40: "primary", 42: "standby"}))
+    [both] = all_two_leader_periods(held({6: DOWN, 40: "primary", 42: "standby"}))
     assert both.ms == pytest.approx(2000, abs=100)
 
 
@@ -69,14 +70,14 @@ def test_an_old_leader_is_not_called_idle_while_an_application_loses_writes() ->
     recorded, at = held(THAWS), T0 + 21 * SECOND
     recorded.operations += [Operation("http-orders/write", "write", name, at, at, at + MS, "ok") for name in "ab"]
     recorded.final_reads.append(FinalRead("http-orders", "orders", "active", 0, ["a"]))
-    [both] = two_leaders(recorded)
+    [both] = all_two_leader_periods(recorded)
     assert "your applications acknowledged 2 writes and lost 1" in str(both)
     assert (both.only_claimed, single_leader.check(recorded, 0).verdict) == (False, "unknown")
 
 
 def test_a_thawed_leader_that_acknowledges_nothing_breaks_no_promise_but_is_shown() -> None:
     recorded = held(THAWS)
-    [both] = two_leaders(recorded)
+    [both] = all_two_leader_periods(recorded)
     assert verdicts(recorded) == ["pass"] * 3
     assert (both.servers, both.duration, both.only_claimed) == ((OLD, NEW), "2.0 s", True)
     assert str(both) in single_leader.check(recorded, 0).why
@@ -89,7 +90,7 @@ def test_its_claim_is_not_known_to_be_harmless_if_no_client_stayed_with_it() -> 
 
 def test_writes_show_that_a_leader_leads_while_the_observer_gets_no_answer() -> None:
     recorded = held({0: TIMED_OUT, 50: "standby"}, *writes(OLD, 20, 45), served_s=46)
-    [both] = two_leaders(recorded)
+    [both] = all_two_leader_periods(recorded)
     assert verdicts(recorded) == ["unknown", "fail", "fail"]
     assert (both.duration, bool(both.old_writes and both.new_writes), both.only_claimed) == ("24.8 s", False, False)
     assert steps_down(recorded, 10_000).measured is None, "a slow machine must not excuse it"
@@ -97,7 +98,7 @@ def test_writes_show_that_a_leader_leads_while_the_observer_gets_no_answer() -> 
 
 def test_two_leaders_are_found_although_no_client_reached_the_new_one() -> None:
     recorded = held({}, *writes(OLD, 0, END_S), served_s=END_S)
-    [both] = two_leaders(recorded)
+    [both] = all_two_leader_periods(recorded)
     assert verdicts(recorded) == ["unknown", "fail", "fail"]
     assert (both.start, both.duration) == (T0 + 5010 * MS, "55.0 s, until the recording ended")
 
@@ -141,7 +142,7 @@ def test_a_leader_that_followed_in_between_may_be_elected_again() -> None:
     recorded = held(roles, *writes(NEW, 5, 28), *writes(OLD, 30, 60), new={5: "primary", 29: "standby"}, served_s=60)
     found = single_leader.check(recorded, 0)
     assert (found.verdict, found.why.partition(": ")[2]) == ("pass", f"{OLD}, {NEW}, {OLD}")
-    assert (two_leaders(recorded), failover.check(recorded, 1).measured) == ([], 2)
+    assert (all_two_leader_periods(recorded), failover.check(recorded, 1).measured) == ([], 2)
 
 
 def test_a_former_standby_that_promotes_itself_beside_the_leader_is_no_election() -> None:
@@ -170,8 +171,8 @@ def test_a_write_names_its_server_by_the_identity_that_the_observer_saw() -> Non
 def test_servers_that_all_work_at_once_and_masters_of_other_sets_are_not_two_leaders() -> None:
     roles = [event for n in (0, 1) for event in says(f"identity-{n}", {-2: "active"}, "identity")]
     roles += [event for n in (0, 1) for event in says(f"redis-master-{n}", {-2: "master"}, "redis")]
-    assert two_leaders(a_round([], roles)) == []
-    [both] = two_leaders(a_round([], roles + says("redis-replica-1", {-2: "replica", 9: "master"}, "redis")))
+    assert all_two_leader_periods(a_round([], roles)) == []
+    [both] = all_two_leader_periods(a_round([], roles + says("redis-replica-1", {-2: "replica", 9: "master"}, "redis")))
     assert both.store == "redis-2"
 
 

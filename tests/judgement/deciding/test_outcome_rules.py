@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.judgement.deciding.outcome_rules import Consequence, RuleInput, decide
-from chaosblink.recording.circumstances import ENDS, RunFailure
+from chaosblink.recording.circumstances import RUN_ENDS_ID, RunFailure
 
 KEPT, BROKEN, UNKNOWN, NOT_RUN = RuleInput("pass"), RuleInput("fail"), RuleInput("unknown"), RuleInput("not run")
 LATE, NOT_TIMED = RuleInput("fail", only_late=True), RuleInput("not timed", only_late=True)
@@ -13,7 +13,7 @@ TOO_SMALL, NEVER_BACK = replace(NOT_TIMED, too_small=True), RuleInput("not timed
 DATA_UNREAD = RuleInput("not timed", essential=True)
 ITS_TEST = RuleInput("fail", own_test=True, follows_promises=True)
 WORSE, NO_BASELINE = RunFailure("worse", "", "", verdict="fail"), RunFailure("worse", "", "", code=2)
-CRASHED, INTERRUPTED = RunFailure(ENDS, "", "", code=2), RunFailure("suites-end", "", "", code=130)
+CRASHED, INTERRUPTED = RunFailure(RUN_ENDS_ID, "", "", code=2), RunFailure("suites-end", "", "", code=130)
 PLAIN, SLOW = {}, {"slow_machine": True}
 
 

@@ -9,10 +9,10 @@ from itertools import product
 import pytest
 
 from chaosblink.history import MACHINE_EVENT, Event
-from chaosblink.judgement import promises, reruns
+from chaosblink.judgement import promises, reruns, run_promises
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
-from chaosblink.judgement.deciding.outcome_rules import BROKEN
+from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.snapshots import snapshot_of
@@ -50,7 +50,7 @@ def recorded(folder, machine, seed, outage_ms, lost):
     synthetic_run.write(folder, one)
     synthetic_run._write_run(folder, seed, 1)
     synthetic_run._write_plan(folder, [one.scenario], seed, 1)
-    promises.store(folder, OWN)
+    run_promises.store_promises(folder, OWN)
     write_verdicts(folder)
     return folder
 
@@ -64,7 +64,7 @@ def exit_codes(folder, sound, looser, quick):
     second, baseline = decide(sound), None if quick else Earlier(snapshot_of(sound), few_rounds=True)
     for asked in [None] if quick else [None, looser]:
         if asked:
-            promises.ask(folder, asked)
+            run_promises.judge_by_other_promises(folder, asked)
             write_verdicts(folder)
         figures = None if quick else snapshot_of(folder)
         for mode, known, compared in product(
@@ -74,16 +74,16 @@ def exit_codes(folder, sound, looser, quick):
                 continue
             (folder / "run.json").write_text(json.dumps(facts | {"options": {mode: True}}))
             (folder / CIRCUMSTANCES).unlink(missing_ok=True)
-            with circumstances.changed(folder) as stored:
+            with circumstances.editing(folder) as stored:
                 stored.known = KNOWN[known]
             if compared:
                 baseline.judge(folder, figures)
             first = decide(folder)
             yield (known, mode, compared, bool(asked), "once"), first.code
-            if first.code == BROKEN:
-                with circumstances.changed(folder) as stored:
+            if first.code == EXIT_BROKEN:
+                with circumstances.editing(folder) as stored:
                     stored.passed_again = not_confirmed(
-                        first, second, reruns.to_repeat(folder, known=first.let_pass, compared=compared)
+                        first, second, reruns.experiments_to_repeat(folder, known=first.let_pass, compared=compared)
                     )
             yield (known, mode, compared, bool(asked), "confirm"), decide(folder).code
 
@@ -91,7 +91,7 @@ def exit_codes(folder, sound, looser, quick):
 def never_improving_codes(tmp_path, machine, seed, harms, quick=False):
     """Return the exit codes for each outage and loss, after checking that more harm never passes where less fails."""
     sound = recorded(tmp_path / "sound", machine, seed, *harms[0])
-    promises.store(tmp_path, LOOSER)
+    run_promises.store_promises(tmp_path, LOOSER)
     codes = {
         harm: dict(exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / PROMISES, quick))
         for harm in harms

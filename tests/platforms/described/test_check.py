@@ -23,7 +23,7 @@ from chaosblink.products.postgresql import store as postgresql_store
 from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
-from chaosblink.recording.files import PATIENT
+from chaosblink.recording.files import PATIENT_WRITES
 from chaosblink.runs import from_file, scratch
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
@@ -200,6 +200,6 @@ def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, or
         until(
             lambda: all(map(stock.succeeded, applications.stock_client_factories(told))), 90, "the stock clients work"
         )
-    acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
+    acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT_WRITES) if op.outcome == "ok"}
     assert scratch.remove_data(target, [told]) == []
     assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

@@ -14,7 +14,7 @@ from chaosblink.clients import spec, stores, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.history import read_operations
-from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 from chaosblink.products.redis.writer import RedisPath, list_key
 from chaosblink.runs import evidence, from_file, scratch, scratch_ledger
 from chaosblink.system.child_process import ChildProcess
@@ -153,7 +153,7 @@ def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, e
     cut_out = master.lindex(name, 10)
     master.lrem(name, 1, cut_out)  # as by a failover
     [read] = read_all_stores(told)
-    [copy] = durability(read_operations(tmp_path / "history.jsonl"), [read], "redis-1")
+    [copy] = compare_with_final_reads(read_operations(tmp_path / "history.jsonl"), [read], "redis-1")
     assert cut_out in copy.lost
     assert (len(copy.lost) == 1, "allkeys-random" in read.removed_why) == (evicted, evicted)
 

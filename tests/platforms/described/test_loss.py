@@ -7,7 +7,7 @@ import pytest
 
 from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.judgement import promises as stored
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording.round_folder import load
 from tests.support.advice import advice_on
@@ -26,8 +26,8 @@ def judged(folder, more, lost_ms, held=("kept",)):
     ends = {"kept": T0 - 9000 * MS, "last": T0 - lost_ms * MS}
     writes = [Operation("postgresql/fresh", "insert", name, end - 2, end - 1, end, "ok") for name, end in ends.items()]
     recorded = a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, list(held))])
-    about = [one for one in stored.of_run(folder) if KILL in one.experiments and "-los" in one.id]
-    found = {one.id: checker(one.checker)(recorded, one.bound, **one.arguments) for one in about}
+    about = [one for one in stored.promises_in_force(folder) if KILL in one.experiments and "-los" in one.id]
+    found = {one.id: get_checker(one.checker)(recorded, one.bound, **one.arguments) for one in about}
     return [
         {"experiment": KILL, "promise": name, "verdict": each.verdict, "why": each.why, "measured": {}}
         for name, each in found.items()
@@ -68,9 +68,9 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
     facts = json.loads((run / "run.json").read_text())
     (run / "run.json").write_text(json.dumps(facts | {"settings": {"postgresql": ASYNCHRONOUS}}))
     recorded = load(run / KILL / "round-01")
-    times = [recorded.hit_at + ms * MS for ms in (-3, -2, -1)]
+    times = [recorded.fault_at + ms * MS for ms in (-3, -2, -1)]
     lost = Operation("postgresql/fresh", "insert", "gone", *times, "ok")
-    refused = replace(lost, id="refused", end=recorded.hit_at + MS, outcome="fail", said="<b>no")
+    refused = replace(lost, id="refused", end=recorded.fault_at + MS, outcome="fail", said="<b>no")
     append_records(recorded.folder / "history.jsonl", [lost, refused])
     page = publish(run).read_text()
     print_table(run)

@@ -15,7 +15,7 @@ from chaosblink.clients.https.http_path import HttpPath
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import Operation, append_records
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.kubernetes import described_rights, file_objects
@@ -64,7 +64,7 @@ def judged(folder, shop, then, patience_s=60):
     reads = read_all_stores(replace(spec, final_read_deadline_s=patience_s))
     recorded = Round("kill", 1, folder, {"paths": {path.path: {}}}, writes, final_reads=reads)
     promise = promised(folder, f"{SHOP}\n{GUIDE.replace('env:SHOP_TOKEN', 'secret:a/b')}")["orders-loses-nothing"]
-    return checker(promise.checker)(recorded, promise.bound, **promise.arguments)
+    return get_checker(promise.checker)(recorded, promise.bound, **promise.arguments)
 
 
 def test_the_guides_ten_lines_send_json_with_a_secret_and_find_every_write(tmp_path, shop):

@@ -12,7 +12,7 @@ from chaosblink.experiments import for_platform, plan, resolver, variables
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.refusals import UnopenedCluster
-from chaosblink.judgement import promises
+from chaosblink.judgement import promises, run_promises
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.job import USER_FILES_FOLDER
 from chaosblink.recording.files import PROMISES
@@ -144,11 +144,11 @@ def test_a_stage_is_hit_slowly_on_hosts_also_in_runs_of_earlier_releases(file, t
         each for each in for_platform.promises_for(chosen, FileSettings(parts.content), {}) if each.id == "stage-is-hit"
     ]
     assert [hit.on(target).bound for target in ("local", "kubernetes/a", "machines/a")] == [50, 3000, 3000]
-    promises.store(tmp_path, [hit])
+    run_promises.store_promises(tmp_path, [hit])
     stored = json.loads((tmp_path / PROMISES).read_text())
     del stored["promises"][0]["on_hosts"]
     (tmp_path / PROMISES).write_text(json.dumps(stored))
-    assert promises.of_run(tmp_path) == [hit]
+    assert run_promises.promises_in_force(tmp_path) == [hit]
 
 
 @pytest.mark.parametrize(("target", "pace"), [("local", "1"), ("kubernetes/shop", "2"), ("containers/shop", "1")])

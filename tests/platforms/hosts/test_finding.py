@@ -26,7 +26,7 @@ from chaosblink.components.tls import BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE
 from chaosblink.history import read_operations
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import libpq
-from chaosblink.recording.files import APPLICATIONS
+from chaosblink.recording.files import STOCK_WRITES
 from chaosblink.runs import from_file
 from chaosblink.system.environment import server_environment
 from chaosblink.waiting import until
@@ -238,7 +238,7 @@ def failover(folder, kind, entry, script, **more):
     assert verdicts["fault-bites"] == "pass"
     assert not holds(run, PASSWORD)
     assert not holds(run, ENCODED)
-    stock = {op.path: op.outcome for file in run.rglob(APPLICATIONS) for op in read_operations(file)}
+    stock = {op.path: op.outcome for file in run.rglob(STOCK_WRITES) for op in read_operations(file)}
     assert {*stock.values()} == {"ok"}
     return run, verdicts
 

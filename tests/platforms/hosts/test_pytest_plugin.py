@@ -149,7 +149,7 @@ def test_the_guides_examples_take_turns_on_two_workers_and_share_one_folder(file
     assert sorted(each.result for each in own_tests.read(folder)) in (["pass", "pass"], ["not timed", "pass"])
     [experiment] = read_run(folder).experiments
     first, second = (each for each in experiment.rounds if not each.repeats)
-    assert first.reverted < second.t0
+    assert first.reverted_at < second.t0
     assert not holds(folder, PASSWORD)
     assert_undone(file)
 

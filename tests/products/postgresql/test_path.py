@@ -17,8 +17,8 @@ from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import HELD_BACK, Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations, read_transfers
-from chaosblink.judgement.checkers.register import contradiction
-from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
+from chaosblink.judgement.checkers.register import find_contradiction
+from chaosblink.judgement.checkers.transfers import register_accesses, unserializable_transfers
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql import writer as client
 from chaosblink.products.postgresql.route import PostgresqlRoute
@@ -168,9 +168,9 @@ def test_concurrent_transfers_find_what_the_last_one_left(
     transfers = read_transfers(Path(spec.folder) / TRANSFERS)
     assert {op.outcome for op in operations.values()} == {"ok"}
     assert len(transfers) > 20
-    assert not_one_by_one(transfers) == []
+    assert unserializable_transfers(transfers) == []
     done = [(operations[transfer.id], transfer) for transfer in transfers]
-    assert contradiction(accesses(operations.values(), done)) == []
+    assert find_contradiction(register_accesses(operations.values(), done)) == []
     rows = administrator.execute("SELECT account, balance FROM chaos_accounts WHERE run = 'run-2'").fetchall()
     assert dict(rows) == {"a": -len(transfers), "b": len(transfers)}
 

@@ -21,7 +21,7 @@ from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.route import RedisRoute
 from chaosblink.recording.clients import Client

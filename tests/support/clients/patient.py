@@ -10,7 +10,7 @@ from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import read_operations
-from chaosblink.recording.files import PATIENT
+from chaosblink.recording.files import PATIENT_WRITES
 from chaosblink.waiting import until
 
 LAST_ANSWER_MS = 200
@@ -34,7 +34,7 @@ def write(spec, name, meanwhile, every_ms=20, last_answer_ms=LAST_ANSWER_MS):
 
     asyncio.run(run())
     assert not Path(spec.folder, "history.jsonl").exists()
-    return read_operations(Path(spec.folder, PATIENT))
+    return read_operations(Path(spec.folder, PATIENT_WRITES))
 
 
 def succeed(counts):

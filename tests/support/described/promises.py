@@ -3,7 +3,7 @@
 from chaosblink.experiments import file_choice, for_platform
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
-from chaosblink.judgement import promises
+from chaosblink.judgement import run_promises
 from chaosblink.platforms.file import platform_file
 from tests.support.described.shop_file import written
 
@@ -13,5 +13,5 @@ def promised(folder, text, *names, copies=5, **options):
     parts = platform_file.read(written(folder, text))
     chosen = file_choice.choose_experiments(parts, Options(names, **options))
     found = for_platform.promises_for(chosen, FileSettings(parts.content), {"postgresql": copies})
-    promises.store(folder, found)
-    return {each.id: each for each in promises.of_run(folder)}
+    run_promises.store_promises(folder, found)
+    return {each.id: each for each in run_promises.promises_in_force(folder)}

@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.history import Operation
 from chaosblink.judgement import promises as promise_file
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
@@ -57,7 +57,7 @@ def _in_memory(recording: Recording) -> Round:
         Path("r"),
         recording.round,
         recording.operations,
-        traits.filled_in(events),
+        traits.add_missing_traits(events),
         list(recording.reads),
         applications=recording.applications,
         sessions=recording.sessions,
@@ -69,6 +69,6 @@ def _in_memory(recording: Recording) -> Round:
 
 def _finding(recording: Recording, promise: Promise, readiness: Readiness | None = None) -> Finding:
     recorded = replace(_in_memory(recording), readiness=readiness)
-    finding = checker(promise.checker).check(recorded, promise.bound, **promise.arguments)
+    finding = get_checker(promise.checker).check(recorded, promise.bound, **promise.arguments)
     assert isinstance(finding, Finding)
     return finding

@@ -8,9 +8,9 @@ from typing import Any
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.experiment_verdicts import judge_experiment
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.verdicts import judge_experiment
-from chaosblink.recording.files import ADDED
+from chaosblink.recording.files import OPTIONAL_RECORDINGS
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.verdicts import Verdict
 from tests.support.synthetic_history import T0, a_round, history
@@ -38,4 +38,6 @@ def recorded(events: Iterable[Event], *after: tuple[Any, float], **settings: Any
 
 
 def judged(about: Promise, *rounds: Round) -> Verdict:
-    return judge_experiment(Run(Path(), {"records": ADDED}), RunExperiment(EXPERIMENT, list(rounds)), [about])[0]
+    return judge_experiment(
+        Run(Path(), {"records": OPTIONAL_RECORDINGS}), RunExperiment(EXPERIMENT, list(rounds)), [about]
+    )[0]

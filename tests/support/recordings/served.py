@@ -35,4 +35,4 @@ def after_a_kill(victims, **settings):
     events = [Event(T0, "fault", {"event": "bitten", "fault": "kill", "victims": servers[:victims]})]
     reads = [FinalRead("vault", server, "standby", 0, []) for server in servers]
     about = {"component": "vault", "paths": {path: {"interval_ms": 200}}, **settings}
-    return figures(Round("any", 1, Path("round-01"), about, writes, traits.filled_in(events), reads))
+    return figures(Round("any", 1, Path("round-01"), about, writes, traits.add_missing_traits(events), reads))

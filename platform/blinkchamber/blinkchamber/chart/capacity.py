@@ -182,10 +182,10 @@ def this_machine(root: Path = Path("/")) -> MachineResources:
 
 def scaled_to_speed(machine: MachineResources) -> MachineResources:
     """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
-    from chaosblink.judgement.checkers.slowness import SLOW  # the checkers are slow to import
+    from chaosblink.judgement.checkers.slowness import SLOW_FACTOR  # the checkers are slow to import
 
     factor = measure_slowness()
-    return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW else machine
+    return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW_FACTOR else machine
 
 
 def _container_engine_vm() -> MachineResources:

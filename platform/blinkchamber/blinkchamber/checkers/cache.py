@@ -11,7 +11,7 @@ from itertools import pairwise
 
 from chaosblink.history import Event, HistoryError, read_events
 from chaosblink.judgement.checkers.facts import Fact, Wording
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import CACHE_USE, TIMELINE
 
@@ -34,7 +34,7 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         samples = read_events(recorded.folder / CACHE_USE)
     except (HistoryError, OSError) as error:
         return unknown(f"the use of the cache was not recorded: {error}")
-    fault_at = recorded.hit_at
+    fault_at = recorded.fault_at
     pause = _longest_pause(recorded)
     if not samples or not samples[0].at < fault_at < samples[-1].at - pause:
         return unknown("the use of the cache was not recorded both before and after the fault")
@@ -46,12 +46,12 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         return Finding.of("fail", None, Fact(_What.CACHE_UNUSED_BEFORE, idle_before))
 
     if idle_at_end := [node for node, times in uses.items() if times[-1] < end - pause]:
-        waited_ms = milliseconds(end - fault_at)
+        waited_ms = ns_to_ms(end - fault_at)
         fact = Fact(_What.CACHE_UNUSED, idle_at_end, ms=waited_ms)
         return Finding.of("fail" if waited_ms > bound else "unknown", None, fact)
 
     ends_of_pauses = [after for times in uses.values() for before, after in pairwise(times) if after - before > pause]
-    back_ms = milliseconds(max([fault_at, *ends_of_pauses]) - fault_at)
+    back_ms = ns_to_ms(max([fault_at, *ends_of_pauses]) - fault_at)
     steady = f"every node used Redis before the fault, and never paused for more than {pause / 1e9:g} s after it"
     summary = Fact(_What.CACHE_BACK, ms=back_ms) if back_ms else steady
     return Finding.of("pass" if back_ms <= bound else "fail", back_ms, summary)

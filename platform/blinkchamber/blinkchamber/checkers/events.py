@@ -13,10 +13,10 @@ from itertools import product
 from typing import NamedTuple
 
 from chaosblink.history import Operation
-from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.outage import configured_ms
+from chaosblink.judgement.checkers.coverage import why_too_few_operations
+from chaosblink.judgement.checkers.facts import Fact, What, Wording, join_names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, ns_to_ms, unknown
+from chaosblink.judgement.checkers.outage import configured_outage_ms
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import EVENT_READS, HISTORY, TIMELINE
 
@@ -149,26 +149,30 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     For an event in flight at the fault, the time counts from the fault on: the formula is about the cost of a fault,
     and an experiment may have held the event back before.
     """
-    allowed = configured_ms(recorded) if bound is None else bound
+    allowed = configured_outage_ms(recorded) if bound is None else bound
     if allowed is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")
-    operations = recorded.on(EVENT_CLIENT)
+    operations = recorded.operations_on(EVENT_CLIENT)
     undelivered = [op for op in operations if op.outcome != "ok" and op.reason.startswith(UNDELIVERED_REASON_PREFIX)]
     if undelivered:
-        longest = max(_delay_ms(op, recorded.hit_at) for op in undelivered)
+        longest = max(_delay_ms(op, recorded.fault_at) for op in undelivered)
         fact = _late_events_fact(undelivered, "had not arrived after", longest)
         return Finding.of("fail" if longest > allowed else "unknown", longest, fact)
     arrived = [op for op in operations if op.outcome == "ok"]
-    longest = max((_delay_ms(op, recorded.hit_at) for op in arrived), default=0.0)
+    longest = max((_delay_ms(op, recorded.fault_at) for op in arrived), default=0.0)
     if longest > allowed:
-        slow = [op for op in arrived if _delay_ms(op, recorded.hit_at) > allowed]
+        slow = [op for op in arrived if _delay_ms(op, recorded.fault_at) > allowed]
         return Finding.of("fail", longest, _late_events_fact(slow, "took more than", allowed))
     missing = [op for op in operations if op.outcome != "ok"]
     if missing:
-        return unknown(f"{len(missing)} events may not have been triggered: {names([op.reason for op in missing])}")
-    if too_few_operations := too_thin(recorded, EVENT_CLIENT, _first_arrival_after_fault(arrived, recorded.hit_at)):
+        return unknown(
+            f"{len(missing)} events may not have been triggered: {join_names([op.reason for op in missing])}"
+        )
+    if too_few_operations := why_too_few_operations(
+        recorded, EVENT_CLIENT, _first_arrival_after_fault(arrived, recorded.fault_at)
+    ):
         return unknown(too_few_operations)
-    median = sorted(_delay_ms(op, recorded.hit_at) for op in arrived)[len(arrived) // 2]
+    median = sorted(_delay_ms(op, recorded.fault_at) for op in arrived)[len(arrived) // 2]
     return Finding(
         "pass", longest, f"{len(arrived)} events arrived, the slowest after {longest:g} ms, median {median:g} ms"
     )
@@ -182,7 +186,7 @@ def _first_arrival_after_fault(arrived: list[Operation], t0: int) -> int | None:
 def _delay_ms(op: Operation, t0: int) -> float:
     """Return how long an event took to arrive. If it was in flight at the fault (`t0`), count from the fault."""
     in_flight = op.start < t0 < op.end
-    return milliseconds(op.end - (t0 if in_flight else op.start))
+    return ns_to_ms(op.end - (t0 if in_flight else op.start))
 
 
 def _late_events_fact(events: list[Operation], how: str, ms: float) -> Fact:

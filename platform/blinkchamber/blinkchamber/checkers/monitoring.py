@@ -12,7 +12,7 @@ from itertools import pairwise
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.facts import Fact, Wording
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import METRICS, TIMELINE
 
@@ -42,15 +42,15 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
         return no_data
     wanted = expected[recorded.component]
     # An experiment may first break a part of the monitoring. The time counts from the fault on the component itself.
-    faults = recorded.faults("bitten")  # those that have taken effect
+    faults = recorded.fault_events("bitten")  # those that have taken effect
     hits = [fault for fault in faults if str(fault.data.get("selector")).startswith(recorded.component)]
-    hit_at = hits[0].at if hits else recorded.hit_at
+    hit_at = hits[0].at if hits else recorded.fault_at
     arrived = [event for event in _events(recorded, "alert") if event.at > hit_at]
     alerts = [event for event in arrived if event.data["alert"] == wanted]
     firing = [event for event in alerts if event.data["status"] == "firing"]
     if not firing:
         return Finding.of("fail", None, Fact(_What.NO_ALERT, detail=wanted))
-    took = milliseconds(firing[0].at - hit_at)
+    took = ns_to_ms(firing[0].at - hit_at)
     others = [f"{event.data['alert']} {event.data['status']}" for event in arrived if event not in alerts]
     mistakes = [
         (Fact(_What.ALERT_REPEATED, count=len(firing), detail=wanted), len(firing) > 1),
@@ -69,15 +69,15 @@ def metric(recorded: Round, bound: float, expression: str) -> Finding:
     if no_data := _why_no_data(recorded):
         return no_data
     samples = [event for event in _events(recorded, "sample") if event.data["expression"] == expression]
-    values = [float(event.data["value"]) for event in samples if event.at > recorded.hit_at]
+    values = [float(event.data["value"]) for event in samples if event.at > recorded.fault_at]
     if not values or any(map(math.isnan, values)):
         return unknown(f"Prometheus has no value of {expression} after the fault")
     highest = max(values)
-    sampled = sorted(event.at for event in samples if event.at > recorded.hit_at)
+    sampled = sorted(event.at for event in samples if event.at > recorded.fault_at)
     read_at = _events(recorded, "monitoring")[0].at
-    gap = max(later - at for at, later in pairwise([recorded.hit_at, *sampled, read_at]))
-    if highest <= bound and milliseconds(gap) > LONGEST_GAP_MS:
-        return unknown(f"Prometheus has no value of {expression} for {milliseconds(gap):g} ms after the fault")
+    gap = max(later - at for at, later in pairwise([recorded.fault_at, *sampled, read_at]))
+    if highest <= bound and ns_to_ms(gap) > LONGEST_GAP_MS:
+        return unknown(f"Prometheus has no value of {expression} for {ns_to_ms(gap):g} ms after the fault")
     summary = Fact(_What.METRIC, count=len(values), detail=f"{highest:g}")
     return Finding.of("pass" if highest <= bound else "fail", highest, summary)
 

@@ -3,7 +3,7 @@
 The round backs up each store, injects its fault at t0, restores each store from its backup alone, and reads it.
 
 A store is `postgresql`, `vault` or one Redis master (`redis-2`); one backup covers all stores of a product.
-`recorded.probed` are the test clients' writes, and `@checks` names the recorded files that a checker needs.
+`recorded.our_writes` are the test clients' writes, and `@checks` names the recorded files that a checker needs.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from chaosblink.history import FinalRead, store_of
-from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, Wording, join_names
+from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import HISTORY, TIMELINE
 
@@ -38,19 +38,19 @@ def restored(recorded: Round, bound: float) -> Finding:
     read = {each.store: each for each in recorded.restored}
     if missing := [store for store in recorded.stores("all") if store not in read or not read[store].complete]:
         why = "; ".join(read[store].why for store in missing if store in read)
-        return unknown(f"{names(missing)} was not read after the restore{f': {why}' if why else ''}")
+        return unknown(f"{join_names(missing)} was not read after the restore{f': {why}' if why else ''}")
     mistakes = [fact for each in read.values() for fact in _wrong(recorded, each, backed_up_at[_product(each.store)])]
     if mistakes:
         return Finding.of("fail", None, *mistakes)
     restored_ids = {write_id for each in read.values() for write_id in each.ids}
-    written = [op for op in recorded.probed if op.outcome == "ok" and op.end <= recorded.hit_at]
+    written = [op for op in recorded.our_writes if op.outcome == "ok" and op.end <= recorded.fault_at]
     proven = [op for op in written if op.id in restored_ids]
     if empty := sorted(read.keys() - {store_of(op.path) for op in proven}):
-        return unknown(f"no write to {names(empty)} was acknowledged before its backup, so nothing is proven")
+        return unknown(f"no write to {join_names(empty)} was acknowledged before its backup, so nothing is proven")
     if not proven:
         return unknown("no store was restored, so nothing is proven")
     lost_at = [op.end for op in written if op.id not in restored_ids and store_of(op.path) in read]
-    lost_span_ms = milliseconds(recorded.hit_at - min(lost_at, default=recorded.hit_at))
+    lost_span_ms = ns_to_ms(recorded.fault_at - min(lost_at, default=recorded.fault_at))
     summary = Fact(_What.RESTORED, count=len(lost_at), of=len(proven), ms=lost_span_ms)
     return Finding.of("pass" if lost_span_ms <= bound else "fail", lost_span_ms, summary)
 
@@ -61,7 +61,7 @@ def _product(store: str) -> str:
 
 def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[Fact]:
     """Say what a restored store lacks, and what it should not have."""
-    writes = [op for op in recorded.probed if store_of(op.path) == read.store]
+    writes = [op for op in recorded.our_writes if store_of(op.path) == read.store]
     held = Counter(read.ids)
     ids_by_mistake = {
         "lost": [op.id for op in writes if op.outcome == "ok" and op.end < backed_up and op.id not in held],
@@ -82,7 +82,7 @@ def restored_within(recorded: Round, bound: float) -> Finding:
     }
     wanted = {_product(store) for store in recorded.stores("all")}
     if missing := sorted(wanted - set(took_ms)):
-        return unknown(f"{names(missing)} was not restored")
+        return unknown(f"{join_names(missing)} was not restored")
     longest = max(took_ms.values())
     facts = [Fact(_What.RESTORE_TOOK, server=store, ms=ms) for store, ms in took_ms.items()]
     return Finding("pass" if longest <= bound else "fail", longest, ", ".join(map(str, facts)), facts=facts)

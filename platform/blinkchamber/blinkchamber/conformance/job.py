@@ -216,11 +216,11 @@ def _record_abnormal_end(folder: Path, code: int, outcomes: set[str]) -> None:
     went_wrong = code != 0 or "pass" not in outcomes
     verdicts_show_it = "fail" in outcomes or "unknown" in outcomes
     if code == INTERRUPTED_EXIT_CODE:
-        circumstances.fail(folder, circumstances.RunFailure(*ending, code=130))
+        circumstances.add_failure(folder, circumstances.RunFailure(*ending, code=130))
     elif went_wrong and not verdicts_show_it:
-        circumstances.fail(folder, circumstances.RunFailure(*ending))
+        circumstances.add_failure(folder, circumstances.RunFailure(*ending))
     else:
-        circumstances.clear(folder, failure_id)
+        circumstances.remove_failure(folder, failure_id)
 
 
 def _command_to_repeat(target: Target, test: str) -> str:

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from chaosblink.judgement.checkers.slowness import Slowness, extended
-from chaosblink.judgement.checkers.windows import Span, covered
+from chaosblink.judgement.checkers.slowness import Slowness, extended_bound_ms
+from chaosblink.judgement.checkers.spans import Span, ns_covered_by
 from chaosblink.observer import machine
 from chaosblink.platforms.kubernetes.names import in_pod
 
@@ -51,8 +51,8 @@ def require_in_time(waits: list[Span], bound_ms: float, slowness: Slowness) -> N
         return
     late = f"{longest_ms:.0f} ms, and {bound_ms:g} ms are allowed"
     for start, end in waits:
-        slow_ms = covered(slow_stretches, start, end) / 1e6
-        if (end - start) / 1e6 > extended(bound_ms, slow_ms):
+        slow_ms = ns_covered_by(slow_stretches, start, end) / 1e6
+        if (end - start) / 1e6 > extended_bound_ms(bound_ms, slow_ms):
             raise AssertionError(late)
     worst = max(value for _, value in slowness.curve())
     pytest.skip(f"{NOT_TIMED}the machine was slow (work took up to {worst:.1f} times as long): {late}")

@@ -16,7 +16,7 @@ from blinkchamber.conformance.exposure import DOES_NOT_APPLY, secrets_named_in
 from blinkchamber.conformance.timing import NOT_TIMED
 from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.recording.files import CONFORMANCE
-from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, Judgement, Measured, Verdict
 
 PASSED_ON_RERUN_PREFIX = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
@@ -90,7 +90,7 @@ def _verdict(
             facts.append(Fact(about, detail=str(properties[about.name.lower()])))
     measured = properties.get("measured")
     return Verdict(
-        experiment=SUITES,
+        experiment=CONFORMANCE_LABEL,
         promise=f"{suite}/{function.removeprefix('test_').replace('_', '-')}",
         sentence=properties.get("sentence") or _name_in_words(name),
         component=str(properties.get("component") or suite),

@@ -135,7 +135,7 @@ def logged_at(line: str) -> int:
 def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
     with _journal_second_fault(target, staging, old, ttl) as planned, FailoverLogs(target, old) as failover:
-        first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
+        first = inject(target, staging.fault, staging.victim, ttl, **traits.staged_arguments(staging.fault))
         end_first = _prepare_end_of_fault(target, first, old) if staging.then == REVERT else None
         with _realtime_priority():
             if staging.stage == STAGE_ELAPSED:  # no stage in the logs, but a time after the first fault
@@ -179,7 +179,7 @@ def _journal_second_fault(
             selector = f"{each.component}/{staging.whom}"
             victims = [snapshot_victim(target, each)]
             entries[each.name] = journal.plan(
-                target, staging.then, traits.at_a_stage(staging.then), selector, victims, ttl
+                target, staging.then, traits.staged_arguments(staging.then), selector, victims, ttl
             )
             guardian.start_guardian(journal.entry_path(target, entries[each.name].id))
         yield entries

@@ -70,7 +70,7 @@ def _may_be_defined_by_platform_file(name: str, products: set[str], corrections:
 
 def allow_chaos(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
-    extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
+    extra_rights = tuple(sorted(set(traits.required_rights().values()))) if every_fault else ()
     objects = described_rights.needed_objects(
         cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights
     )

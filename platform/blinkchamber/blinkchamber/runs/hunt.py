@@ -24,14 +24,14 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.history import STAGE_ELAPSED
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, STAGE_TIMEOUT_S
-from chaosblink.judgement.checkers.durability import LEADERS
+from chaosblink.judgement.checkers.server_copies import LEADER_ROLES
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import BROKEN, open_session
+from chaosblink.runs.run import EXIT_BROKEN, open_session
 
 Progress = Callable[[str], None]
 MAX_RANDOM_DELAY_S = 0.5
@@ -146,7 +146,7 @@ def hunt(
                 progress(f"{outcome.attempt}: {_describe_outcome(outcome)}")
         finally:
             click.echo("\n".join(summary_lines(outcomes, [] if sweeping else usable)))
-    return BROKEN if any(each.finds for each in outcomes) else 0
+    return EXIT_BROKEN if any(each.finds for each in outcomes) else 0
 
 
 def _usable_experiments(
@@ -195,7 +195,9 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     ) as session:
         verdicts = session.recording(attempt.experiment).verdicts
     recorded = read_run(folder).experiments[0].rounds[0]
-    leaders = [read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADERS]
+    leaders = [
+        read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADER_ROLES
+    ]
     old_leader = recorded.settings["victims"][0] if leaders else None
     replaced = old_leader not in leaders if leaders else None
     outcome = Outcome(attempt, verdicts, replaced, folder)

@@ -19,7 +19,8 @@ from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import selected_context
 from chaosblink.recording import circumstances
 from chaosblink.recording.files import CONFORMANCE, RUN
-from chaosblink.recording.verdicts import Verdict, read_if_there, write
+from chaosblink.recording.verdict_files import read_if_exists, write
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.signoff.signature import is_signed
 
 _FRESH_H = 2
@@ -29,7 +30,7 @@ _FRESH_H = 2
 def read_verdicts(file: Path) -> list[Verdict]:
     """Return the verdicts in a file; none if it does not exist."""
     try:
-        return read_if_there(file)
+        return read_if_exists(file)
     except TypeError:
         raise PlatformError(f"{file} is no list of verdicts: remove it, or leave out --into") from None
 
@@ -52,7 +53,9 @@ def store(folder: Path, verdicts: list[Verdict]) -> None:
 
 def fail_for_absence(run: Path, command: str, why: str) -> None:
     """Fail a run because it lacks the tests of this command."""
-    circumstances.fail(run, circumstances.RunFailure(f"{command}-included", f"The report includes {command}", why))
+    circumstances.add_failure(
+        run, circumstances.RunFailure(f"{command}-included", f"The report includes {command}", why)
+    )
 
 
 def remember_latest(name: str, command: str, folder: Path | None) -> None:
@@ -79,7 +82,7 @@ def move_into(run: Path, results: Mapping[str, Path | None]) -> None:
             continue
         store(run, verdicts)
         for failure in circumstances.read(folder).failures:
-            circumstances.fail(run, failure)
+            circumstances.add_failure(run, failure)
         shutil.copyfile(folder / RUN, run / f"{command}-{RUN}")
         if not is_signed(folder):
             shutil.rmtree(folder)

@@ -23,20 +23,20 @@ EVERY, NONE = "every", "none"
 SUFFIXES = (".yaml", ".yml", ".json")
 METHODS = "methods"
 """The folder beside the experiments that holds their shared methods."""
-WORDS: Schema = {
+WORD_LIST_SCHEMA: Schema = {
     "type": "array",
     "items": {"type": "string", "minLength": 1, "description": "a text"},
     "minItems": 1,
     "description": "a list of at least one word",
 }
-"""The schema of one key of `applies_to`. KIND is the schema of the whole."""
-KIND: Schema = {
+"""The schema of one key of `applies_to`. SELECTION_SCHEMA is the schema of the whole."""
+SELECTION_SCHEMA: Schema = {
     "type": ["object", "string"],
     "pattern": f"^{EVERY}$",
     "additionalProperties": False,
     "if": {"required": ["methods"]},
     "else": {"required": ["tags"]},
-    "properties": dict.fromkeys(("tags", "methods", "components", "except"), WORDS),
+    "properties": dict.fromkeys(("tags", "methods", "components", "except"), WORD_LIST_SCHEMA),
     "description": f"`{EVERY}`, or a kind of experiment, as in {{tags: [leader-returns], components: [vault]}}",
 }
 
@@ -51,13 +51,13 @@ class Labels(NamedTuple):
     method: str = ""
 
 
-def files_in(folder: Path) -> dict[str, Path]:
+def experiment_files(folder: Path) -> dict[str, Path]:
     """Return the experiments in and below a folder by name, ignoring shared methods and hidden files."""
     files = [file for file in folder.rglob("*") if file.suffix in SUFFIXES and not file.name.startswith(".")]
     return {file.stem: file for file in sorted(files, key=lambda file: file.stem) if file.parent != folder / METHODS}
 
 
-def extension(content: Mapping[str, Any]) -> dict[str, Any]:
+def chaosblink_extension(content: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entry `chaosblink` among an experiment's `extensions`; empty if it has none."""
     entries = content.get("extensions")
     if not isinstance(entries, list):
@@ -67,15 +67,15 @@ def extension(content: Mapping[str, Any]) -> dict[str, Any]:
 
 def labels_in(folder: Path) -> dict[str, Labels]:
     """Return the labels of every experiment in a folder by name."""
-    return {name: _labels(_text(file), file) for name, file in files_in(folder).items()}
+    return {name: _parse_labels(_text_however_damaged(file), file) for name, file in experiment_files(folder).items()}
 
 
-def matching(kind: Selection, experiments: Mapping[str, Labels]) -> list[str]:
+def matching_experiments(kind: Selection, experiments: Mapping[str, Labels]) -> list[str]:
     """Return the names of the experiments of a kind. If it has no `tags` or `methods`, only its other keys filter."""
-    return [name for name, labels in experiments.items() if _is_of_kind(name, labels, kind)]
+    return [name for name, labels in experiments.items() if _is_selected(name, labels, kind)]
 
 
-def _is_of_kind(name: str, labels: Labels, kind: Selection) -> bool:
+def _is_selected(name: str, labels: Labels, kind: Selection) -> bool:
     if "tags" in kind or "methods" in kind:
         has_a_tag = any(tag in labels.tags for tag in kind.get("tags", ()))
         if not has_a_tag and labels.method not in kind.get("methods", ()):
@@ -88,7 +88,7 @@ def _is_of_kind(name: str, labels: Labels, kind: Selection) -> bool:
     return not is_excepted
 
 
-def mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
+def selection_mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
     """Yield a line for each word of a kind that fits no experiment, because a misspelt word would drop a promise."""
     tags = {tag for each in experiments.values() for tag in each.tags}
     for key, what, known in (
@@ -102,7 +102,7 @@ def mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str
                 yield f"applies_to.{key}: no experiment has {what} {word}{did_you_mean(word, sorted(known))}"
 
 
-def _text(file: Path) -> str:
+def _text_however_damaged(file: Path) -> str:
     """Return a file's text, however damaged; empty if it cannot be read."""
     try:
         return text_files.read_text(file)
@@ -111,7 +111,7 @@ def _text(file: Path) -> str:
 
 
 @cache
-def _labels(text: str, file: Path) -> Labels:
+def _parse_labels(text: str, file: Path) -> Labels:
     """Return a file's labels. They are read even from a broken file, so that its promises count as not kept."""
     tags_lines = re.findall(r"(?m)^tags:.*", text)
     extensions_lines = re.findall(r"(?m)^extensions:.*", text)
@@ -123,5 +123,5 @@ def _labels(text: str, file: Path) -> Labels:
         except ValueError:
             continue
         if isinstance(content, dict) and isinstance(content.get("tags"), list):
-            return Labels(tuple(map(str, content["tags"])), str(extension(content).get("method", "")))
+            return Labels(tuple(map(str, content["tags"])), str(chaosblink_extension(content).get("method", "")))
     return Labels()

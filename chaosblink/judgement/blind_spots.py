@@ -1,0 +1,29 @@
+"""Finds the kept promises that could have been broken unseen, because our own clients stood still."""
+
+from __future__ import annotations
+
+from math import inf
+
+from chaosblink.judgement import allowance
+from chaosblink.judgement.checkers import get_checker
+from chaosblink.judgement.checkers.finding import Finding, Kind, ns_to_ms
+from chaosblink.judgement.checkers.late_clients import client_stalls, describe_disturbance
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.spans import ns_covered_by
+from chaosblink.judgement.promises import Promise
+from chaosblink.recording.clients import MAX_PROBE_INTERVAL_MS
+
+
+def describe_blind_spot(recorded: Round, promise: Promise, finding: Finding) -> str:
+    """Return how our clients stood still if a kept promise could have been broken meanwhile; otherwise nothing."""
+    its_checker = get_checker(promise.checker)
+    if finding.verdict != "pass" or not its_checker.TIMING or its_checker.kind is Kind.COMPARISON:
+        return ""
+    stalls_after_fault_ms = [
+        ns_to_ms(ns_covered_by([stall], recorded.t0 or 0, inf)) for stall in client_stalls(recorded)
+    ]
+    if promise.bound and allowance.bounds_a_time(promise):
+        could_hide_a_breach = (finding.measured or 0) + sum(stalls_after_fault_ms) > promise.bound
+    else:  # the promise counts failures, and one long stall could hide them
+        could_hide_a_breach = max(stalls_after_fault_ms, default=0) > MAX_PROBE_INTERVAL_MS
+    return describe_disturbance(recorded) if could_hide_a_breach else ""

@@ -1,0 +1,80 @@
+"""Measures how far from the fault the lost writes were acknowledged."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from math import inf
+
+from chaosblink.history import (
+    MAINTENANCE,
+    USER_PATH_PREFIX,
+    Operation,
+    store_of,
+)
+from chaosblink.judgement.checkers.finding import ns_to_ms
+from chaosblink.judgement.checkers.rounds import Round
+
+IN_FLIGHT_MS = 100.0
+"""A write acknowledged this shortly before a partition may be lost, because the partition drops its replication."""
+
+
+def loss_distance(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
+    """Return how far from t0 (ms) writes were lost on the allowed side, and how many were lost on the other side.
+
+    A write counts as acknowledged when its operation ends, because only then can the client rely on it.
+    """
+    lost_writes = [op for op in recorded.all_writes if op.id in lost]
+    is_maintenance = any(event.kind == MAINTENANCE for event in recorded.events)
+    if is_maintenance:
+        return _ms_from_interruptions(recorded, lost_writes), 0
+    is_storm = any("waves" in event.data for event in recorded.events)
+    if is_storm:
+        return _ms_from_nearest_fault(recorded, lost_writes), 0
+
+    # A cloud provider may act long after our command, so the victim's last answer dates the fault better.
+    hit_at = recorded.proof.get("last_answer", recorded.fault_at)
+    offsets_ms = [ns_to_ms(op.end - hit_at) for op in lost_writes]  # negative before the fault
+    if side == "around":
+        return max(map(abs, offsets_ms), default=0.0), 0
+    if side == "before":
+        servers = {op.server for op in lost_writes}
+        surely_dead_at = {server: recorded.killed_at(server) + recorded.t0_uncertainty_ns for server in servers}
+        too_late = sum(op.end > surely_dead_at[op.server] for op in lost_writes)
+        return max((-ms for ms in offsets_ms if ms <= 0), default=0.0), too_late
+    too_early = sum(ms < -IN_FLIGHT_MS for ms in offsets_ms)
+    return max((ms for ms in offsets_ms if ms > 0), default=0.0), too_early
+
+
+def fault_times_in_store(recorded: Round, store: str, *steps: str) -> list[int]:
+    """Return when the faults on this store's servers reached one of these steps, such as `bitten`: took effect (ns)."""
+    servers = {read.instance for read in recorded.final_reads if read.store == store}
+    events = (event for step in steps for event in recorded.fault_events(step))
+    return [event.at for event in events if servers.intersection(event.data.get("victims", ()))]
+
+
+def _ms_from_nearest_fault(recorded: Round, lost: list[Operation]) -> float:
+    """Return how far (ms) writes were lost from the nearest fault in their store; infinite if it had none."""
+    hits = {store: fault_times_in_store(recorded, store, "bitten") for store in {store_of(op.path) for op in lost}}
+    distances = (min((abs(op.end - at) for at in hits[store_of(op.path)]), default=inf) for op in lost)
+    return ns_to_ms(max(distances, default=0))
+
+
+def _ms_from_interruptions(recorded: Round, lost: list[Operation]) -> float:
+    """Return how far (ms) writes were lost from a change of leader, or from the start of an interruption.
+
+    A maintenance has no single moment of a fault. If the store had neither, the distance counts from the round's end.
+    """
+    stores = {store_of(op.path) for op in lost}
+    # The user's application may keep its data in any store, so every path counts if it has lost a write.
+    lost_by_application = any(store.startswith(USER_PATH_PREFIX) for store in stores)
+    moments = []
+    for path in recorded.recorded_paths:
+        if store_of(path) in stores or lost_by_application:
+            operations = recorded.operations_on(path)
+            first_failures = [op for last, op in pairwise(operations) if last.outcome == "ok" and op.outcome != "ok"]
+            acknowledged = (op for op in operations if op.writes and op.outcome == "ok")
+            first_of_new_leaders = [op for last, op in pairwise(acknowledged) if last.server != op.server]
+            moments += [op.start for op in (*first_failures, *first_of_new_leaders)]
+    moments = moments or [recorded.events[-1].at]
+    distances = (min(abs(op.end - at) for at in moments) for op in lost)
+    return max(map(ns_to_ms, distances), default=0.0)

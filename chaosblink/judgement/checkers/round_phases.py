@@ -1,0 +1,56 @@
+"""Computes a client's rate and latency before, during and after a fault, for the report."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from statistics import median
+
+from chaosblink.history import Operation
+from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.service import sorted_latencies_ms
+
+
+@dataclass(frozen=True, slots=True)
+class Phase:
+    """A client's operations in one part of a round. Rate and latencies cover only the good operations."""
+
+    operations: int
+    bad: int
+    per_second: float | None
+    median_ms: float | None
+    p99_ms: float | None
+
+
+def service_by_phase(recorded: Round, path: str) -> dict[str, Phase] | None:
+    """Return how a client was served before, during and after the fault; None if that was not recorded.
+
+    `during` lasts until the fault is undone, the client has recovered and redundancy is back.
+    """
+    client = recorded.clients.get(path)
+    if recorded.t0 is None or client is None or not client.operations:
+        return None
+    t0 = recorded.t0
+    operations = client.operations
+    last = operations[-1].start
+    outage = outage_of(client, t0)
+    recovered_at = t0 + int(outage.failures.recovery_ms * 1e6) if outage.ended else last
+    redundant_at = t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6)
+    over = max(recovered_at, recorded.reverted_at or t0, redundant_at)
+    return {
+        "before": _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
+        "during": _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
+        "after": _phase([op for op in operations if op.start > over], last - over),
+    }
+
+
+def _phase(operations: Sequence[Operation], length_ns: int) -> Phase:
+    good = sorted_latencies_ms(operations)
+    return Phase(
+        operations=len(operations),
+        bad=len(operations) - len(good),
+        per_second=round(len(good) / (length_ns / 1e9), 1) if length_ns > 0 else None,
+        median_ms=round(median(good), 1) if good else None,
+        p99_ms=good[len(good) * 99 // 100] if good else None,
+    )

@@ -1,0 +1,52 @@
+"""Checks by the Chaos Toolkit's journal that an experiment ran as written, and that its steady state held."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from chaosblink.judgement.checkers.facts import Fact, What, join_names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import JOURNAL
+
+
+@checks(JOURNAL, kind=Kind.SERVICE)
+def steady_state(recorded: Round, bound: float) -> Finding:
+    """Check that the experiment completed, with at most `bound` steady-state probes outside their tolerance."""
+    journal = recorded.journal  # the Chaos Toolkit's record of the experiment
+    if not journal:
+        return unknown(f"{JOURNAL} is missing")
+    states = journal.get("steady_states") or {}
+    checks_of_state = [states.get("before"), *(states.get("during") or ()), states.get("after")]
+    probes = [probe for one_check in checks_of_state if one_check for probe in one_check.get("probes", ())]
+    missed = list(dict.fromkeys(probe["activity"]["name"] for probe in probes if not probe.get("tolerance_met")))
+    if len(missed) > bound:
+        return Finding.of("fail", len(missed), Fact(What.PROBES_MISSED, ids=missed))
+    if journal["status"] != "completed":
+        failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
+        return unknown(
+            f"the experiment was {journal['status']}" + (f"; failed: {join_names(failed)}" if failed else "")
+        )
+    if recorded.rules.own_actions_must_succeed:
+        failed = [why for step in journal.get("run", ()) if (why := _why_action_failed(step))]
+        if failed:
+            return unknown(f"the experiment did not run as written: {join_names(failed)}")
+    if states.get("before") and not (states.get("after") or states.get("during")):
+        return unknown("the steady state was not probed again after the fault")
+    return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
+
+
+def _why_action_failed(step: Mapping[str, Any]) -> str:
+    """Say how an action of the user's has failed. The Chaos Toolkit goes on after it, and ignores an exit code."""
+    activity = step["activity"]
+    provider = activity.get("provider", {})
+    name = activity["name"]
+    if activity.get("type") != "action" or provider.get("module", "").startswith("chaosblink."):
+        return ""
+    if step.get("status") == "failed":
+        return f"the action {name} failed"
+    if provider.get("type") != "process":
+        return ""
+    exit_code = (step.get("output") or {}).get("status")
+    return f"the action {name} exited with {exit_code}" if exit_code else ""

@@ -1,0 +1,74 @@
+"""Decides which promises judge a run, and keeps a copy of them in its folder."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, replace
+from pathlib import Path
+
+from chaosblink.judgement import promises
+from chaosblink.judgement.promise_entries import PromiseError, read_entries
+from chaosblink.judgement.promises import Promise, resolve_experiments
+from chaosblink.recording import stored_promises
+from chaosblink.recording.files import PROMISES
+from chaosblink.system import text_files
+
+
+def store_promises_if_missing(run: Path) -> None:
+    """Store today's promises in a run that has none. If it already has verdicts, their bounds stay."""
+    if stored_promises.own_file(run) or not (today := promises.load()):
+        return
+    bounds = stored_promises.bounds_in_verdicts(run)
+
+    def as_judged(promise: Promise) -> Promise:
+        if promise.id not in bounds or promise.bound is None:
+            return promise
+        return replace(promise, bound=bounds[promise.id], in_cluster=None, on_hosts=None)
+
+    store_promises(run, [*map(as_judged, today)])
+
+
+def store_promises(run: Path, own: list[Promise]) -> None:
+    """Store the promises of a new run in its folder."""
+    stored_promises.write_own(run, [*map(asdict, own)])
+
+
+def judge_by_other_promises(run: Path, file: Path | None) -> None:
+    """Judge a run by another file of promises from now on, or by its own again."""
+    if file:
+        stored_promises.write_asked(run, [*map(asdict, promises.load(file))], file)
+    else:
+        stored_promises.remove_asked(run)
+
+
+def promises_in_force(run: Path) -> list[Promise]:
+    """Return the promises by which a run is judged: those asked for, its own, or today's before it was judged."""
+    file = stored_promises.asked_file(run) or stored_promises.own_file(run)
+    if file and (stored := _read_stored(file)):
+        return stored
+    if today := promises.load():
+        return today
+    raise PromiseError(f"{run} has no {PROMISES}, and no installed platform has promises: name a file with --promises")
+
+
+def replaced_promises(run: Path) -> list[Promise]:
+    """Return a run's own promises if it is judged by others, and otherwise none."""
+    own = stored_promises.own_file(run)
+    return _read_stored(own) if own and stored_promises.asked_file(run) else []
+
+
+def _read_stored(file: Path) -> list[Promise]:
+    """Return the promises in a run's file, which an older release may have written."""
+    return resolve_experiments([stored_promises.upgrade_entry(entry) for entry in read_entries(file)], file, known=None)
+
+
+def describe_promises_in_force(run: Path, target: str) -> str:
+    """Return, for a run's page, which promises judge it and which of them have changed since."""
+    if source := stored_promises.source_of_asked(run):
+        return f"{source}, as asked for; the run's own are in {PROMISES}"
+    try:
+        today = {promise.id: promise.on(target).bound for promise in promises.load()}
+    except text_files.FileError:
+        today = {}
+    bounds = {promise.id: promise.on(target).bound for promise in promises_in_force(run)}
+    changed = [f"{name} ({today[name]}, not {was})" for name, was in bounds.items() if today.get(name, was) != was]
+    return f"the run's own; changed since: {', '.join(changed)}" if changed else "the run's own"

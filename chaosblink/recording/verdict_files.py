@@ -1,0 +1,145 @@
+"""Reads and writes the files of a run that hold verdicts, and upgrades those of earlier releases."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import fields, replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from chaosblink.recording.verdicts import (
+    DISPLAY_ORDER,
+    FAIL,
+    UNKNOWN,
+    Harm,
+    Measured,
+    PromiseTerms,
+    StoredFact,
+    Verdict,
+)
+from chaosblink.system import text_files
+
+
+def write(file: Path, verdicts: Iterable[Verdict]) -> None:
+    """Write a file of verdicts."""
+    text_files.write_text(file, json.dumps([each.to_json() for each in verdicts], indent=1, ensure_ascii=False) + "\n")
+
+
+def read(file: Path) -> list[Verdict]:
+    """Return the verdicts in a file; OSError, ValueError or TypeError if it is missing or damaged."""
+    return [*map(from_json, json.loads(file.read_text(encoding="utf-8")))]
+
+
+def read_if_exists(file: Path) -> list[Verdict]:
+    """Return the verdicts in a file, or none without it; FileError or TypeError if it is damaged."""
+    return [*map(from_json, text_files.read_json(file))] if file.exists() else []
+
+
+def read_failures(file: Path) -> list[Verdict]:
+    """Return the broken promises in a file; none if it is missing or damaged."""
+    try:
+        return [from_json(entry) for entry in read_raw_entries(file) if entry.get("verdict") == FAIL]
+    except TypeError:
+        return []
+
+
+def from_json(entry: Mapping[str, Any]) -> Verdict:
+    """Return an entry of any release as today's verdict; TypeError if it lacks a key or has a foreign one.
+
+    A null counts as empty, and a word that we do not know as unknown. Early releases stored no facts, so these are
+    parsed from the reason.
+    """
+    Verdict(**entry)  # checks the keys
+    texts = ("experiment", "promise", "sentence", "component", "unit", "why", "reproduce")
+    upgraded: dict[str, Any] = {name: str(entry[name] or "") for name in texts}
+    upgraded |= {
+        "measured": _measured_from_json(entry["measured"] or {}),
+        "verdict": _judgement_in(entry),
+        "evidence": [*map(str, entry["evidence"] or ())],
+        "not_counted": entry.get("not_counted") or {},
+        "facts": [*map(StoredFact.from_json, entry.get("facts") or ())] or _facts_from_reason(upgraded["why"]),
+        "terms": PromiseTerms(),
+    }
+    return Verdict(**{**entry, **upgraded})
+
+
+def _judgement_in(entry: Mapping[str, Any]) -> str:
+    word = str(entry.get("verdict"))
+    return word if word in DISPLAY_ORDER else UNKNOWN
+
+
+def _measured_from_json(entry: Mapping[str, Any]) -> Measured:
+    known: dict[str, Any] = {"n": None}
+    known |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
+    harm = Harm(**entry["harm"]) if entry.get("harm") else None
+    return replace(Measured(**known), rounds=known.get("rounds") or [], harm=harm)
+
+
+# These patterns match the wording of released versions, and must never change.
+_FOR_OTHER_PLATFORMS = re.compile(
+    r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp"
+)
+_REASON_OF_ROUND = re.compile(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)")  # `round 1: ...; round 2: ...`
+_LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")  # `3 lost`, but not `0 of 9 lost`
+
+
+def _facts_from_reason(why: str) -> list[StoredFact]:
+    """Return the facts that can be parsed from the reason of an early release's verdict."""
+    if _FOR_OTHER_PLATFORMS.match(why):
+        return [StoredFact(what="does_not_apply", text=why, is_inferred=True)]
+    facts = []
+    for number, text in _REASON_OF_ROUND.findall(why):
+        needed_undo = "returned only after we undid" in text
+        facts.append(StoredFact(round=int(number), what="note", text=text, needed_undo=needed_undo, is_inferred=True))
+    return facts
+
+
+def reason_reports_loss(why: str) -> bool:
+    """Return whether the reason of an early release's verdict, which has no facts, reports lost writes."""
+    return bool(_LOST.search(why))
+
+
+def read_raw_entries(file: Path) -> list[dict[str, Any]]:
+    """Return a file's entries as they are stored; none if it is missing or damaged."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=list[dict[str, Any]])
+    except (OSError, msgspec.DecodeError):
+        return []
+
+
+# `combine` copies entries as they are, so that an incomplete one fails the combined run as it failed its shard.
+
+
+def keys_in(file: Path) -> list[str]:
+    """Return each `experiment/promise` in a file, or none without it; FileError if it is damaged."""
+    return [f"{entry.get('experiment')}/{entry['promise']}" for entry in _checked_raw_entries(file)]
+
+
+def concatenate(files: Iterable[Path], into: Path) -> None:
+    """Write the entries of several files into one."""
+    text_files.write_text(
+        into, json.dumps([entry for file in files for entry in _checked_raw_entries(file)], indent=1) + "\n"
+    )
+
+
+def merge_tests(files: Iterable[Path], into: Path) -> None:
+    """Write each conformance test of several files once, with its worst verdict."""
+    worst: dict[str, dict[str, Any]] = {}
+    for entry in (entry for file in files for entry in _checked_raw_entries(file)):
+        test = entry["promise"]
+        if test not in worst or DISPLAY_ORDER.index(_judgement_in(entry)) < DISPLAY_ORDER.index(
+            _judgement_in(worst[test])
+        ):
+            worst[test] = entry
+    text_files.write_text(into, json.dumps([*worst.values()], indent=1) + "\n")
+
+
+def _checked_raw_entries(file: Path) -> list[dict[str, Any]]:
+    entries = text_files.read_json(file) if file.exists() else []
+    if not isinstance(entries, list) or not all(isinstance(each, dict) and "promise" in each for each in entries):
+        raise text_files.FileError(f"{file} is not a list of verdicts: restore it")
+    return entries
