@@ -120,10 +120,10 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     """
     if not file:
         sys.exit(_run_without_file(open_target(name), listing, choices))
-    from chaosblink.runs import from_file
+    from chaosblink.runs import file_listing, from_file
 
     if listing:
-        click.echo(from_file.experiments_table(file, choices["everything"]))
+        click.echo(file_listing.experiments_table(file, with_reasons=choices["everything"]))
         return
     options, earlier = read_choices(choices)
     sys.exit(from_file.run(name, file, options, progress_printer(), earlier, yes))
@@ -172,7 +172,7 @@ def _run_without_file(target: Target, listing: bool, choices: dict[str, Any]) ->
     """List or run the installed experiments on a plug-in's platform, and return the exit code."""
     from chaosblink.experiments import resolver
     from chaosblink.runs import run_folder
-    from chaosblink.runs.run import check_options, run_experiments
+    from chaosblink.runs.run_and_report import check_options, run_experiments
 
     if listing:
         click.echo(installed_experiments_table())

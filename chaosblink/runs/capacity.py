@@ -21,7 +21,7 @@ from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import load_step, rates, trial_clients
-from chaosblink.runs.background_clients import STARTS_WITHIN_S
+from chaosblink.runs.background_processes import STARTS_WITHIN_S
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout
 
@@ -52,43 +52,50 @@ def measure_requests_per_s(target: Target, progress: Callable[[str], None]) -> f
     """
     capacities = []
     with trial_clients.temporary_clients(target, progress) as spec:
-        steps = {path.path: partial(_measure_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)}
-        steps |= {path.path: partial(_measure_user_requests, spec, path) for path in workload.application_paths(spec)}
-        if not steps:
+        measurers = {
+            path.path: partial(_measure_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)
+        }
+        measurers |= {
+            path.path: partial(_measure_user_requests, spec, path) for path in workload.application_paths(spec)
+        }
+        if not measurers:
             raise PlatformError(rates.NOTHING_TO_LOAD)
-        for name, step in steps.items():
+        for name, measure_at in measurers.items():
             progress(f"measuring the capacity of {name}")
-            per_second = best_throughput(step)
+            per_second = best_throughput(measure_at)
             if not per_second:
                 raise PlatformError(f"the capacity of {name} is unknown, because its requests fail without a fault")
             capacities.append(per_second)
     return round(harmonic_mean(capacities), 1)
 
 
-def best_throughput(step: Callable[[int], StepResult]) -> float:
-    """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput."""
+def best_throughput(measure_at: Callable[[int], StepResult]) -> float:
+    """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput.
+
+    `measure_at(concurrency)` runs one step.
+    """
     best = 0.0
     last_good = 0
-    for at_once in CONCURRENCY_STEPS:
-        result = step(at_once)
+    for concurrency in CONCURRENCY_STEPS:
+        result = measure_at(concurrency)
         if _is_overloaded(result):
-            return _bisect_for_best_throughput(step, best, good=last_good, bad=at_once)
+            return _bisect_for_best_throughput(measure_at, best, good=last_good, bad=concurrency)
         best_before = best
         best = max(best, result.per_second)
-        last_good = at_once
+        last_good = concurrency
         if best <= MIN_GROWTH * best_before:
             break
     return best
 
 
-def _bisect_for_best_throughput(step: Callable[[int], StepResult], best: float, good: int, bad: int) -> float:
+def _bisect_for_best_throughput(measure_at: Callable[[int], StepResult], best: float, good: int, bad: int) -> float:
     """Return the best throughput between `good` open requests, which were served, and `bad`, which were not.
 
     A server's limit on connections may be anywhere between them, so we bisect until the two are close.
     """
     while bad > max(good + 1, MIN_GROWTH * good):
         middle = (good + bad) // 2
-        result = step(middle)
+        result = measure_at(middle)
         if _is_overloaded(result):
             bad = middle
         elif result.per_second <= best:
@@ -99,33 +106,36 @@ def _bisect_for_best_throughput(step: Callable[[int], StepResult], best: float, 
     return best
 
 
-def _is_overloaded(step: StepResult) -> bool:
+def _is_overloaded(result: StepResult) -> bool:
     """Return whether over 1 % of a step's requests failed. A single failure never counts."""
-    succeeded = step.per_second * STEP_S
-    return step.failed > max(1, succeeded / 100)
+    succeeded = result.per_second * STEP_S
+    return result.failed > max(1, succeeded / 100)
 
 
-def _measure_logins(target: Target, folder: Path, at_once: int) -> StepResult:
-    log = folder / f"users-{at_once}.jsonl"
-    command, environment = locust.closed_loop_command(target, log, at_once, think_s=0)
-    command += locust.worker_process_options(min(at_once // _USERS_PER_PROCESS, locust.max_workers()))
-    with ChildProcess("locust", command, folder / "locust.log", environment) as load:
+def _measure_logins(target: Target, folder: Path, concurrency: int) -> StepResult:
+    """Run one step with this many Locust users, who log in without a pause."""
+    log = folder / f"users-{concurrency}.jsonl"
+    command, environment = locust.closed_loop_command(target, log, concurrency, think_s=0)
+    command += locust.worker_process_options(min(concurrency // _USERS_PER_PROCESS, locust.max_workers()))
+    with ChildProcess("locust", command, folder / "locust.log", environment) as process:
         try:
-            load_step.wait_for_first_request(load, log, STARTS_WITHIN_S, "Locust gets an answer")
+            load_step.wait_for_first_request(process, log, STARTS_WITHIN_S, "Locust gets an answer")
         except Timeout as timeout:
             raise PlatformError(f"the capacity of the logins is unknown: {timeout}") from None
-        step = load_step.measure(load, log, WARM_UP_S, STEP_S)
-    outcomes = [request["ok"] for request in step.requests]
-    return StepResult(sum(outcomes) / step.seconds, outcomes.count(False))
+        measurement = load_step.measure(process, log, WARM_UP_S, STEP_S)
+    outcomes = [request["ok"] for request in measurement.requests]
+    return StepResult(sum(outcomes) / measurement.seconds, outcomes.count(False))
 
 
-def _measure_user_requests(spec: Spec, path: PathSpec, at_once: int) -> StepResult:
-    async def step() -> StepResult:
+def _measure_user_requests(spec: Spec, path: PathSpec, concurrency: int) -> StepResult:
+    """Run one step with this many open requests to the user's application."""
+
+    async def measure() -> StepResult:
         recorder = Recorder(Path(spec.folder), [path.path])
         without_pauses = PathSpec(path.path, interval_ms=1, deadline_ms=path.deadline_ms)
-        return await _ManyAtATime(without_pauses, make_client(spec, path), recorder, "capacity").sample(at_once)
+        return await _ManyAtATime(without_pauses, make_client(spec, path), recorder, "capacity").sample(concurrency)
 
-    return asyncio.run(step())
+    return asyncio.run(measure())
 
 
 class _ManyAtATime(Prober):
@@ -134,14 +144,14 @@ class _ManyAtATime(Prober):
     From that class, `_issue` starts a request, `_open` has the unfinished ones, and `_recorder` counts all outcomes.
     """
 
-    async def sample(self, at_once: int) -> StepResult:
+    async def sample(self, concurrency: int) -> StepResult:
         """Keep this many operations open for the time of a step."""
         counts = self._recorder.counts[self._spec.path]  # live counters: `due` were started, and `ok` succeeded
         began = time.monotonic()
         try:
             await self._path.open()
             while time.monotonic() < began + STEP_S:
-                for _ in range(at_once - len(self._open)):
+                for _ in range(concurrency - len(self._open)):
                     self._issue(time.monotonic_ns())
                 await asyncio.wait(self._open, return_when=asyncio.FIRST_COMPLETED)
             per_second = counts["ok"] / (time.monotonic() - began)

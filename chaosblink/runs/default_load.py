@@ -1,7 +1,7 @@
 """Chooses a run's load if the user sets none: as much as the machine's spare cores can easily carry.
 
 `run` calls it once, before the first fault. The load has two parts. Our probing clients send at fixed intervals, which
-`rates` lengthens on a busy machine. Locust simulates people who log in, and this module picks their requests a second.
+`rate_choice` lengthens on a busy machine. Locust simulates people who log in, and this module picks their rate.
 
 Cores are counted as those of a reference machine, so a machine that is twice as slow has half as many. Nothing here
 times the platform, because a slow release must not earn a lighter load.
@@ -19,8 +19,9 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.observer import machine
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.runs import rates, specs, trial_clients
+from chaosblink.runs import rate_choice, rates, specs, trial_clients
 from chaosblink.runs.rates import PathCost, Rates
+from chaosblink.runs.rates_wording import NO_CPU_REASON
 from chaosblink.system import plugins
 from chaosblink.system.limits import allowed_cores
 
@@ -53,7 +54,7 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         for path in trial_clients.connecting_paths(spec)
     }
     if not _may_share_cores_with_servers(target):
-        return rates.default_rates(costs, spare_cores=None, settings=target.settings)
+        return rate_choice.default_rates(costs, spare_cores=None, settings=target.settings)
 
     machine_slowness = measure_slowness(target)
     platform_cores = extras.for_target(
@@ -68,8 +69,8 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         # On kind, the servers share this node with Kubernetes itself. In other clusters their nodes may be busier than
         # ours, so we never count on more than one round needs.
         our_pods_limit = allowed_cores() / machine_slowness
-        spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rates.ROUND_CORES)
-    chosen = rates.default_rates(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
+        spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rate_choice.ROUND_CORES)
+    chosen = rate_choice.default_rates(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
 
     settings_fix_logins = "users" in chosen.given or "logins" in chosen.given
     if not platform_cores or settings_fix_logins:
@@ -101,18 +102,18 @@ def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_c
     if too_costly_even_for_low_load:
         return chosen
 
-    def at(load: float, why_lower: str = "") -> Rates:
+    def with_arrival_rate(load: float, why_lower: str = "") -> Rates:
         return replace(chosen, people=load, lowered_because=why_lower if load < rates.USUAL_LOAD else "")
 
     if hash_ms > _COSTLIEST_HASH_MS:
-        return at(LOW_LOAD, "the password hash is costly")
+        return with_arrival_rate(LOW_LOAD, "the password hash is costly")
     if boot_takes_our_cores:
-        return at(LOW_LOAD, "a lost node boots again on the same cores")
+        return with_arrival_rate(LOW_LOAD, "a lost node boots again on the same cores")
     if "pace" in chosen.given:  # the settings overrule our estimate of the spare cores
-        return at(rates.USUAL_LOAD)
+        return with_arrival_rate(rates.USUAL_LOAD)
     if cores < _CORES_FOR_THE_LOW_LOAD:
-        return at(LOWEST_LOAD, rates.NO_CPU_REASON)
-    return at(_highest_load_for(chosen.spare_cores or 0), rates.NO_CPU_REASON)
+        return with_arrival_rate(LOWEST_LOAD, NO_CPU_REASON)
+    return with_arrival_rate(_highest_load_for(chosen.spare_cores or 0), NO_CPU_REASON)
 
 
 def _highest_load_for(spare_cores: float) -> float:

@@ -35,10 +35,10 @@ class FalseStart(PlatformError):
 
 
 @contextmanager
-def raising_if_cpu_saturated(go: Path) -> Iterator[None]:
+def raising_if_cpu_saturated(go_file: Path) -> Iterator[None]:
     """Turn an error in the block into FalseStart if it came before the fault, and the machine was saturated.
 
-    `go` is the file in the round's folder that the run creates to release the fault.
+    `go_file` is the file in the round's folder that the run creates to release the fault.
     """
     began = time.monotonic_ns()
     waited_before_us = (
@@ -49,13 +49,13 @@ def raising_if_cpu_saturated(go: Path) -> Iterator[None]:
     except (Timeout, PlatformError) as error:
         ended = time.monotonic_ns()
         waited_after_us = cpu_pressure_us()
-        if go.exists() or waited_before_us is None or waited_after_us is None:
+        if go_file.exists() or waited_before_us is None or waited_after_us is None:
             raise
         waited_ns = 1000 * (waited_after_us - waited_before_us)
         share = min(1.0, waited_ns / (ended - began))
         if share <= SATURATED_SHARE:
             raise
-        slowness = _slowness(experiment_folder=go.parents[1], began=began, ended=ended)
+        slowness = _slowness(experiment_folder=go_file.parents[1], began=began, ended=ended)
         raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time", slowness) from None
 
 

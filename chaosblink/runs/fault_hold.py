@@ -4,9 +4,10 @@ The victim is the server that the fault hits. The bound is the longest outage th
 
 The Chaos Toolkit injects and undoes the fault, but only the run sees the clients. The two talk through files:
 
-1. After the injection, the experiment's probe `clients_are_served` creates the marker file `awaited(HOLD)`, and waits.
-2. The run calls `FaultHold.tend` again and again, which looks at the clients.
-3. When the fault may end, `tend` writes the file HOLD. The probe returns, and the toolkit undoes the fault.
+1. After the injection, the experiment's probe `clients_are_served` creates the marker file `waiting_file_for(HOLD)`,
+and waits.
+2. The run calls `FaultHold.poll` again and again, which looks at the clients.
+3. When the fault may end, `poll` writes the file HOLD. The probe returns, and the toolkit undoes the fault.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class FaultHold:
     """Keeps one round's fault in place until it may end. Its times are ns of the monotonic clock."""
 
     def __init__(
-        self, folder: Path, watch: ServiceMonitor, bound_s: float, slowest_ms: float, patience_s: int | None = None
+        self, folder: Path, monitor: ServiceMonitor, bound_s: float, slowest_ms: float, patience_s: int | None = None
     ) -> None:
         """Prepare for the round in `folder`, whose promises allow an outage of `bound_s`.
 
@@ -40,7 +41,7 @@ class FaultHold:
         after twice the bound, or after `patience_s` if that is given.
         """
         self._folder = folder
-        self._watch = watch
+        self._monitor = monitor
         self._bound_s = bound_s
         self._patience_s = patience_s
         fewest_probes_ns = int(
@@ -49,54 +50,54 @@ class FaultHold:
         self._proof_ns = max(MAX_WINDOW_NS, fewest_probes_ns)
         """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()
-        self._asked_at = 0
-        """When we first saw that the probe waits; 0 until then."""
-        self._deadline = 0
-        self._next_look = 0
-        self.ended = 0
-        """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
+        self._probe_waits_since_ns: int | None = None
+        """When we first saw that the probe waits; None until then."""
+        self._deadline_ns = 0
+        self._next_look_ns = 0
+        self.released_ns: int | None = None
+        """When the fault was allowed to end; None until then, and if the experiment never asks."""
         for_pytest.announce_round(folder)  # a test's `with chaos.during(...)` block may be waiting for this round
 
-    def tend(self, giving_up: Callable[[], object] = lambda: None) -> list[str]:
+    def poll(self, before_giving_up: Callable[[], object] = lambda: None) -> list[str]:
         """Look at the clients once, and let the fault end if it is time.
 
-        If the fault ends although clients are not served, call `giving_up` first, and return what is wrong with each.
-        Every other call returns an empty list.
+        If the fault ends although clients are not served, call `before_giving_up` first, and return what is wrong with
+        each. Every other call returns an empty list.
         """
         now = time.monotonic_ns()
-        if self.ended or now < self._next_look or not waiting_file_for(self._folder / HOLD).exists():
+        if self.released_ns or now < self._next_look_ns or not waiting_file_for(self._folder / HOLD).exists():
             return []
-        self._next_look = now + int(LOOK_EVERY_S * 1e9)
-        if not self._asked_at:
-            self._start_waiting(now)
+        self._next_look_ns = now + int(LOOK_EVERY_S * 1e9)
+        if self._probe_waits_since_ns is None:
+            self._probe_waits_since_ns = now
+            self._find_victims_and_deadline(now)
 
-        unserved = self._watch.unserved(self._asked_at, self._victims)
-        if unserved and now < self._deadline:
+        unserved = self._monitor.unserved(self._probe_waits_since_ns, self._victims)
+        if unserved and now < self._deadline_ns:
             return []
         if for_pytest.block_needs_fault(unserved):  # a test's `with chaos.during(...)` block is still running
             return []
         if unserved:
-            giving_up()
+            before_giving_up()
         self._release(unserved)
         return unserved
 
-    def _start_waiting(self, now: int) -> None:
+    def _find_victims_and_deadline(self, now: int) -> None:
         """Read from the timeline which servers the fault hit and when, and set the deadline."""
         events = (Event(**line) for line in Tail(self._folder / TIMELINE, from_start=True).new_lines())
         hits = [event for event in events if event.data.get("event") == "bitten"]  # the fault has taken effect
         self._victims = {name for hit in hits for name in hit.data["victims"]}
-        self._asked_at = now
         if self._patience_s is None:
             first_hit = min((hit.at for hit in hits), default=now)
             overdue = first_hit + HOLD_FACTOR * int(self._bound_s * 1e9)
         else:
             overdue = now + int(self._patience_s * 1e9)
-        self._deadline = max(now, overdue) + self._proof_ns
+        self._deadline_ns = max(now, overdue) + self._proof_ns
 
     def _release(self, unserved: list[str]) -> None:
         now = time.monotonic_ns()
         round_folder.write_hold(self._folder, {"until": now, "unserved": unserved})
-        self.ended = now  # after a failed write, `tend` tries again
+        self.released_ns = now  # after a failed write, `poll` tries again
 
 
 def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ()) -> float:
@@ -105,11 +106,11 @@ def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collectio
     A checker is the function that judges a promise. If `checkers` names some, their promises count instead.
     """
 
-    def counts(name: str) -> bool:
+    def is_relevant(name: str) -> bool:
         return name in checkers if checkers else get_checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY)
 
     promised = [each.on(target) for each in run_promises.promises_in_force(run) if experiment in each.experiments]
-    return max((each.bound / 1000 for each in promised if counts(each.checker) and each.bound), default=0)
+    return max((each.bound / 1000 for each in promised if is_relevant(each.checker) and each.bound), default=0)
 
 
 def is_timed_from_fault_end(run: Path, experiment: str) -> bool:

@@ -1,6 +1,6 @@
 """Compares a platform file with what its servers report, before any fault: a wrong file would give wrong verdicts.
 
-A platform file lists the user's servers in entries, one for each `kind` of server (such as a database or its pooler);
+A platform file lists the user's servers in entries, one for each component (such as a database or its pooler);
 `target.parts` holds them. An entry's `service` is the address through which clients reach the current leader. A
 managed service shows us only that address, so most checks skip it.
 
@@ -38,9 +38,9 @@ _IP_ADDRESS = r"[\d.]*|.*:.*"
 """Matches an IPv4 or IPv6 address, or an empty name."""
 
 
-def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
+def lasting_troubles(target: FileTarget, component: str, within: float) -> list[str]:
     """Return what keeps the servers from being redundant. Wait `within` seconds for troubles that may pass."""
-    servers = components.for_target(target, kind)
+    servers = components.for_target(target, component)
     began = time.monotonic()
     troubles_with_a_remedy = servers.advice().remedies  # the user must act, so they are permanent
     permanent_pattern = "|".join(
@@ -53,7 +53,7 @@ def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
             return False
         return bool(re.search(permanent_pattern, trouble, re.IGNORECASE))
 
-    def decided() -> bool:
+    def can_stop_waiting() -> bool:
         nonlocal current
         current = servers.troubles()
         if not current:
@@ -61,26 +61,26 @@ def lasting_troubles(target: FileTarget, kind: str, within: float) -> list[str]:
         return any(map(is_permanent, current)) and time.monotonic() - began >= PERMANENT_AFTER_S
 
     with suppress(Timeout):
-        until(decided, within, f"{kind} is steady", every=1.0)
+        until(can_stop_waiting, within, f"{component} is steady", every=1.0)
         return current
     return servers.troubles()  # one slow answer may have used up the whole wait, so ask once more
 
 
-def unsupported_mode_problems(target: FileTarget, kind: str) -> list[str]:
+def unsupported_mode_problems(target: FileTarget, component: str) -> list[str]:
     """Return a line if the servers run in a mode that cannot be tested; other checks deal with silent servers."""
-    servers = components.for_target(target, kind)
+    servers = components.for_target(target, component)
     with suppress(Exception):  # client libraries raise their own types
         if why := servers.signs().unsupported(servers):
-            return [f"{kind}: {why}"]
+            return [f"{component}: {why}"]
     return []
 
 
-def address_problems(target: FileTarget, kind: str) -> Iterator[str]:
+def address_problems(target: FileTarget, component: str) -> Iterator[str]:
     """Yield a line for servers that the file does not tell apart, and for a service that dies with one server."""
     if not isinstance(target, HostsTarget) or target.parts.managed:
         return
-    instances = target.instances(kind)
-    entry = target.parts[kind]
+    instances = target.instances(component)
+    entry = target.parts[component]
     names_by_address = defaultdict(list)
     for instance in instances:
         if instance.address and instance.port:
@@ -89,7 +89,7 @@ def address_problems(target: FileTarget, kind: str) -> Iterator[str]:
         if len(names) > 1:
             examples = f"`port: {{{names[0]}: PORT, ...}}` or `{entry.place}: {{{names[0]}: HOST:PORT}}`"
             remedy = f"give each its own, as in {examples}"
-            yield f"{kind}: {', '.join(names)} have the same address and port, {address}; {remedy}"
+            yield f"{component}: {', '.join(names)} have the same address and port, {address}; {remedy}"
 
     if len(names_by_address) < 2 or not entry.service:
         return
@@ -103,7 +103,7 @@ def address_problems(target: FileTarget, kind: str) -> Iterator[str]:
         if entry.product.has_data:
             all_addresses = ", ".join(f'"{address}"' for address in names_by_address)
             remedy += f", or list every server: `service: [{all_addresses}]`"
-        yield f"{kind}: the service is {owner}'s own address, so it would die with that server; {remedy}"
+        yield f"{component}: the service is {owner}'s own address, so it would die with that server; {remedy}"
 
 
 def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) -> bool:
@@ -127,14 +127,14 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
     return (host in own_names or both_are_loopback) and port in {instance.port, *host_ports}
 
 
-def membership_problems_and_warnings(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
+def membership_problems_and_warnings(target: FileTarget, component: str, within: float) -> tuple[list[str], list[str]]:
     """Return problems and warnings, if the servers know other members or voters than the file names."""
-    servers = components.for_target(target, kind)
+    servers = components.for_target(target, component)
     members = Members()
     if target.parts.managed:
         return [], []
 
-    def settled() -> bool:
+    def can_stop_waiting() -> bool:
         nonlocal members
         try:
             members = servers.signs().members(servers)
@@ -144,19 +144,19 @@ def membership_problems_and_warnings(target: FileTarget, kind: str, within: floa
         return not worth_retrying
 
     with suppress(Timeout):
-        until(settled, within, f"{kind} knows its members", every=1.0)
-    problems = [f"{kind}: {line}" for line in members.problems]
+        until(can_stop_waiting, within, f"{component} knows its members", every=1.0)
+    problems = [f"{component}: {line}" for line in members.problems]
     warnings = []
     if members.unknown:
-        warnings.append(f"{kind}: it is not known whether the file names every member: {members.unknown}")
+        warnings.append(f"{component}: it is not known whether the file names every member: {members.unknown}")
     # In a cluster, pods come and go, so a difference in the members is only a warning.
     if members.may_pass and in_cluster(target):
         warnings += problems
         problems = []
-    tolerated_unlisted = target.parts[kind].written.get(UNLISTED, 0)
+    tolerated_unlisted = target.parts[component].written.get(UNLISTED, 0)
     if len(members.unlisted) > tolerated_unlisted:
         difference = f"the servers know members that the file does not name: {', '.join(members.unlisted)}"
         remedy = f"add them, or write `{UNLISTED}: {len(members.unlisted)}` if they never take over"
         lines = warnings if in_cluster(target) else problems
-        lines.append(f"{kind}: {difference}; {remedy}")
+        lines.append(f"{component}: {difference}; {remedy}")
     return problems, warnings

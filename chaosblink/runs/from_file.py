@@ -1,8 +1,7 @@
 """Carries out the commands `run`, `check` and `rollback` for a platform file, which describes the user's own servers.
 
-`parts` are the file's entries, by kind of server, and `name` is the platform's name. A `target` gives access to the
-servers, and a command *holds* it to keep other runs off them. A maintenance is the experiment of `chaosblink watch`,
-which injects no fault. Scratch data is what our clients write to the stores.
+`parts` are the file's entries, one for each component. A `target` gives access to the servers, and `target.hold()`
+keeps other runs off them. Scratch data is what our clients write to the stores.
 
 Servers outside a cluster are tested from this machine. For a cluster, `from_job` starts the same command in a pod,
 which then comes here again. That module is imported on demand, because a cluster's client takes half a second of CPU.
@@ -21,22 +20,20 @@ import click
 from chaosblink import components
 from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.components import passwords
-from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.conformance.live import apply_rules
-from chaosblink.experiments import experiment_parts, for_platform, resolver
-from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments import resolver
+from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.file_choice import usable_entries
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
-from chaosblink.injection.injection import DEFAULT_TTL_S
-from chaosblink.injection.on_hosts import HostsDriver, fault_names
+from chaosblink.injection.on_hosts import HostsDriver
 from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.file import platform_file
-from chaosblink.platforms.file.platform_file import Parts, parse_seconds
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent, locks
 from chaosblink.platforms.hosts.target import HostsTarget, state_folder_of
@@ -45,50 +42,16 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.recording.run_facts import WORDS
 from chaosblink.runs import file_agreement, locustfiles, preflight, rule_verdicts, run_folder, scratch, scratch_ledger
-from chaosblink.runs.run import Progress, check_options, run_experiments
+from chaosblink.runs.credential_renewal import renewing_credentials
+from chaosblink.runs.experiment_limits import longest_ttl_s, possible_faults, worst_case_duration_s
+from chaosblink.runs.run import Progress
+from chaosblink.runs.run_and_report import check_options, run_experiments
 from chaosblink.system import plugins
 
-AROUND_FAULT_S = 60
-"""Seconds that a round is assumed to need before its fault and after the recovery."""
 
-
-def experiments_table(file: Path, everything: bool = True) -> str:
-    """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
-
-    This is `run --list`. Without `everything`, one line counts all that cannot be run. With it, each gets its reason,
-    and one line counts only the experiments for components that the file lacks.
-    """
-    parts = platform_file.read(file)
-    target = None if parts.in_cluster else HostsTarget.of(file, usable_entries(parts))
-    offered = resolver.all_listed(parts, target, complain=lambda _: None)
-    refused = offered.refusals
-    described_components = (*parts, SERVERS_KEY)
-    absent_component = {
-        each.name: each.component for each in offered.experiments if each.component not in described_components
-    }
-    rows = {each.name: " ".join([each.title, *_listing_notes(each, parts)]) for each in offered.possible}
-    if everything:
-        rows |= {name: why for name, why in refused.items() if name not in absent_component}
-    width = max(map(len, rows), default=0)
-    lines = [f"{name:{width}}  {text}" for name, text in rows.items()]
-    if refused and not everything:
-        lines.append(f"{len(refused)} more cannot be run with this file; add --all to see why")
-    elif left_out := [absent_component[name] for name in refused if name in absent_component]:
-        kinds = ", ".join(sorted(set(filter(None, left_out))))
-        lines.append(f"{len(left_out)} more are for components that the platform file lacks: {kinds}")
-    return "\n".join(lines)
-
-
-def _listing_notes(chosen: Experiment, parts: Parts) -> list[str]:
-    notes = ["(default)"] if DEFAULT_TAG in chosen.tags else []
-    if parts.in_cluster:
-        from chaosblink.runs import from_job
-
-        notes += from_job.needed_rights_notes(chosen)
-    return [*notes, f"(not checked: {for_platform.UNCHECKED_IF_MANAGED})"] if parts.managed else notes
-
-
-def run(name: str, file: Path, options: Options, progress: Progress, earlier: Earlier, yes: bool = False) -> int:
+def run(
+    platform_name: str, file: Path, options: Options, progress: Progress, earlier: Earlier, yes: bool = False
+) -> int:
     """Run the chosen experiments, or the kills of the leaders, and return the exit code of `chaosblink run`.
 
     With `yes`, servers outside a cluster are listed and broken without a question.
@@ -102,21 +65,21 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
-        return from_job.run(name, file, parts, chosen, options, progress, earlier)
+        return from_job.run(platform_name, file, parts, chosen, options, progress, earlier)
     if parts.in_cluster:
-        return _check_and_run(_target_in_pod(name), chosen, options, progress, earlier)
+        return _check_and_run(_target_in_pod(platform_name), chosen, options, progress, earlier)
     if (system := platform.system()) != "Linux":
         raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
     run_folder.check_can_write_runs()
-    injects = not isinstance(chosen[0], Maintenance)
+    injects = not isinstance(chosen[0], Maintenance)  # `chaosblink watch` runs the user's command instead
     with _prepared_target(file, parts, progress, injects) as target:
         if injects:
-            consent.require_for_faults(target, yes, _longest_ttl_s(chosen), _possible_faults(chosen))
+            consent.require_for_faults(target, yes, longest_ttl_s(chosen), possible_faults(chosen))
         resolver.raise_if_refused(chosen, target, options)
         return _check_and_run(target, chosen, options, progress, earlier)
 
 
-def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
+def check(platform_name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     """Try the file without a fault, and return the exit code of `chaosblink check`.
 
     With `yes`, requests that write to the user's application are listed and sent without a question.
@@ -128,15 +91,17 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
-        return from_job.check(name, file, parts, progress, yes)
+        return from_job.check(platform_name, file, parts, progress, yes)
     if not parts.in_cluster:
         consent.require_for_requests(parts, state_folder_of(file), yes)
-    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _prepared_target(file, parts, progress)
-    with in_use as target:
+    opening = (
+        nullcontext(_target_in_pod(platform_name)) if parts.in_cluster else _prepared_target(file, parts, progress)
+    )
+    with opening as target:
         default_experiments = resolver.choose(Options(), target.parts).possible
-        with scratch.renewing_credentials(target), target.hold(), passwords.stop_at_first_refusal():
+        with renewing_credentials(target), target.hold(), passwords.stop_at_first_refusal():
             preflight.check_platform(
-                target, progress, _worst_case_duration_s(default_experiments, target.parts, rounds=1)
+                target, progress, worst_case_duration_s(default_experiments, target.parts, rounds=1)
             )
             for rule in apply_rules(target):
                 if rule.status == FAIL:
@@ -147,19 +112,23 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     return 0
 
 
-def rollback(name: str, file: Path) -> int:
+def rollback(platform_name: str, file: Path) -> int:
     """Undo the faults and remove the scratch data of a killed run or check; PlatformError for anything that stays."""
     parts = platform_file.read(file)
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
-        return from_job.rollback(name, file, parts)
-    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _locked_target(file, usable_entries(parts), {})
-    with in_use as target, target.hold(), scratch.renewing_credentials(target):
+        return from_job.rollback(platform_name, file, parts)
+    opening = (
+        nullcontext(_target_in_pod(platform_name))
+        if parts.in_cluster
+        else _locked_target(file, usable_entries(parts), files={})
+    )
+    with opening as target, target.hold(), renewing_credentials(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.notes_on_platform(target)
         with passwords.stop_at_first_refusal():
-            left = scratch.remove_noted_data(target, notes, scratch.USUAL_CLEAN_WITHIN_S)
+            failures = scratch.remove_noted_data(target, notes, scratch.USUAL_CLEAN_WITHIN_S)
         remaining = scratch_ledger.read_notes(target.state)
     removed = dict.fromkeys(f"removed {scratch.describe_data(note)}" for note in notes if note not in remaining)
     if not notes:
@@ -169,7 +138,7 @@ def rollback(name: str, file: Path) -> int:
     for note in remaining:
         if not note.is_on(target):
             click.echo(f"warning: {scratch.other_platform_warning(note)}")
-    raise_if_any(f"could not remove {line}" for line in left)
+    raise_if_any(f"could not remove {line}" for line in failures)
     return 0
 
 
@@ -182,7 +151,11 @@ def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved
         return
     unsupported_modes: list[str] = []
     if not parts.in_cluster:
-        with suppress(PlatformError), _locked_target(file, parts, {}) as target, passwords.stop_at_first_refusal():
+        with (
+            suppress(PlatformError),
+            _locked_target(file, parts, files={}) as target,
+            passwords.stop_at_first_refusal(),
+        ):
             unsupported_modes = [
                 line for kind in parts for line in file_agreement.unsupported_mode_problems(target, kind)
             ]
@@ -198,8 +171,9 @@ def _needs_a_job(parts: Parts) -> bool:
     return parts.in_cluster and not names.in_pod()
 
 
-def _target_in_pod(name: str) -> FileTarget:
-    target = open_target(name)
+def _target_in_pod(platform_name: str) -> FileTarget:
+    """Return the servers as our pod sees them. The Job has brought the platform file along."""
+    target = open_target(platform_name)
     assert isinstance(target, FileTarget)
     return target
 
@@ -225,39 +199,6 @@ def _prepared_target(file: Path, parts: Parts, progress: Progress, injects: bool
             yield target
 
 
-def _possible_faults(chosen: list[Experiment]) -> set[str]:
-    """Return the kinds of fault that the experiments may inject. A user's own code may inject any."""
-    steps = [step for each in chosen for step in each.content.get("method", ()) if step.get("type") == "action"]
-    providers = [step["provider"] for step in steps]
-    users_own = [each for each in providers if not each.get("module", "").startswith("chaosblink.")]
-    if any(map(experiment_parts.may_inject, users_own)):
-        return set(fault_names())
-    declared = {name for each in chosen for name in each.faults}
-    return declared.intersection(fault_names())
-
-
-def _longest_ttl_s(chosen: list[Experiment]) -> float:
-    """Return the longest time to live of the experiments' faults; 0 if a variable decides one."""
-    providers = [step.get("provider", {}) for each in chosen for step in each.content.get("method", ())]
-    faults = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
-    try:
-        return max((float(each.get("arguments", {}).get("ttl", DEFAULT_TTL_S)) for each in faults), default=0)
-    except (TypeError, ValueError):
-        return 0
-
-
-def _worst_case_duration_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int:
-    """Return how long the experiments last if every round uses up its bounds."""
-
-    def round_s(each: Experiment) -> int:
-        part = parts.get(each.component)
-        if part is None:  # it is not about one entry, but may take away any server
-            return each.seconds + AROUND_FAULT_S
-        return each.storm_s + parse_seconds(part.back_within) + parse_seconds(part.redundant_within) + AROUND_FAULT_S
-
-    return sum((rounds or each.rounds) * round_s(each) for each in chosen)
-
-
 def _report_subject(parts: Parts) -> str:
     """Return the platform's name in the report's title: that of its store if it has only one."""
     titles = [components.SERVER_CLASSES[kind].title for kind, part in parts.items() if part.product.has_data]
@@ -269,7 +210,7 @@ def _check_and_run(
 ) -> int:
     """Try every account and check the servers' settings by the conformance rules. Then run the rounds and judge them.
 
-    A broken rule does not fail a maintenance, because that maintenance may be its repair.
+    A broken rule does not fail the user's maintenance (`chaosblink watch`), which may be its repair.
     """
     needs_rules = rule_verdicts.are_wanted() and not isinstance(chosen[0], Maintenance)
     parts = target.parts
@@ -277,15 +218,16 @@ def _check_and_run(
     chosen = resolved.experiments
     place = next(iter(parts.values())).place  # how the first entry's servers are reached, such as `containers`
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
-    with scratch.renewing_credentials(target):
+    with renewing_credentials(target):
         with target.hold():
             checked = preflight.check_platform(
-                target, progress, _worst_case_duration_s(resolved.possible, parts, options.rounds)
+                target, progress, worst_case_duration_s(resolved.possible, parts, options.rounds)
             )
             rules = rule_verdicts.apply_until_settled(target, progress) if needs_rules else []
         if options.find_load and rule_verdicts.failing_rule_names(rules):  # no load could pass
             click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing_rule_names([each])))
             return EXIT_BROKEN
+        # The run reads these two from the target: its promises, and what run.json says about the platform.
         target.promised = resolver.resolve_on_platform(
             target, chosen, options
         ).promises  # a second run of --confirm keeps them

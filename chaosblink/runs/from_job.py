@@ -3,7 +3,7 @@
 Our clients must run inside the cluster. So each command checks the rights that `chaosblink allow` has granted, packs
 the user's files, and starts a Job that runs the same command. `from_file` is the caller.
 
-In all functions, `name` is the kubeconfig context, `file` is the platform file, and `parts` are its entries.
+In all functions, `file` is the platform file, and `parts` are its entries.
 """
 
 from __future__ import annotations
@@ -33,20 +33,22 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.recording import traits
 from chaosblink.runs import jobs, locustfiles, rule_verdicts, run_folder
 from chaosblink.runs.jobs import Progress
-from chaosblink.runs.run import finish_downloaded_run
+from chaosblink.runs.run_and_report import finish_downloaded_run
 from chaosblink.system import text_files
 from chaosblink.system.terminal import is_verbose
 
 
-def needed_rights_notes(chosen: Experiment) -> list[str]:
+def needed_rights_notes(experiment: Experiment) -> list[str]:
     """Return a note for each further right that an experiment needs."""
     return [
-        f"(needs allow --also {right})" for fault, right in traits.required_rights().items() if fault in chosen.faults
+        f"(needs allow --also {right})"
+        for fault, right in traits.required_rights().items()
+        if fault in experiment.faults
     ]
 
 
 def run(
-    name: str,
+    kube_context: str,
     file: Path,
     parts: Parts,
     chosen: list[Experiment],
@@ -69,12 +71,12 @@ def run(
     files |= var_files  # they may hold secrets, so they travel in the Job's Secret
     options = replace(options, var_files=tuple(str(USER_FILES_FOLDER / path) for path in var_files))
 
-    api = connect(name)
+    api = connect(kube_context)
     platform_options, granted = _check_rights_and_pods(api, parts, file)
     resolver.raise_if_refused(chosen, UnopenedCluster(parts, granted), options, f"{platform_options} --image IMAGE")
     run_folder.check_can_write_runs()
 
-    folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
+    folder_name = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     if options.experiments:
         names_in_pod = tuple(str(USER_FILES_FOLDER / each.file.name) if each.has_file else each.name for each in chosen)
         options = replace(options, experiments=names_in_pod)
@@ -85,9 +87,9 @@ def run(
     if is_verbose():
         arguments.append("--verbose")
     job = DescribedJob(
-        api, usable_entries(parts, progress), arguments, repeat_with or platform_options, folder, files=files
+        api, usable_entries(parts, progress), arguments, repeat_with or platform_options, folder_name, files=files
     )
-    code, folders = jobs.follow(api, job, folder, progress, amend)
+    code, folders = jobs.follow(api, job, folder_name, progress, amend)
     return finish_downloaded_run(code, folders, earlier)
 
 
@@ -97,10 +99,10 @@ def _packed_var_files(options: Options) -> dict[str, bytes]:
     return {f"var-files/{number}/{file.name}": var_file_for_pod(file) for number, file in enumerate(files)}
 
 
-def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
+def check(kube_context: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
     """Try the file in a Job, and return the exit code."""
     files = locustfiles.files_to_pack(file, parts) | {GRANTED_FILE: b""}
-    api = connect(name)
+    api = connect(kube_context)
     platform_options, _ = _check_rights_and_pods(api, parts, file)
     consent.require_for_requests(parts, state_folder_of(file), yes, api.cluster)
     job = DescribedJob(
@@ -115,13 +117,12 @@ def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = F
     return job.run_and_remove(click.echo)
 
 
-def rollback(name: str, file: Path, parts: Parts) -> int:
+def rollback(kube_context: str, file: Path, parts: Parts) -> int:
     """Undo the leftovers in a Job, and return the exit code."""
-    api = connect(name)
+    api = connect(kube_context)
     platform_options = _platform_options(api, file)
-    granted = described_rights.require_allowed(
-        api, parts, platform_options
-    )  # a fault may keep the pods away, so they are not checked
+    # A fault may keep the pods away, so only our rights are checked.
+    granted = described_rights.require_allowed(api, parts, platform_options)
     files = {GRANTED_FILE: " ".join(granted).encode()}
     job = DescribedJob(
         api, usable_entries(parts), arguments=[], options=platform_options, folder="", command="rollback", files=files

@@ -19,11 +19,11 @@ from chaosblink.recording.clients import Client
 
 STRETCH_NS = MIN_WINDOW_NS
 """Latencies and idle CPU are summed up over stretches of this length, 3 s."""
-RISE, JITTER_MS = 2.0, 50.0
+MAX_RISE, JITTER_MS = 2.0, 50.0
 """A latency is steady while its median is at most this multiple of its recent best, plus this time."""
 RECENT_NS = 2 * MAX_WINDOW_NS
 """A latency that has stayed at a higher level for this long is steady again."""
-SAMPLES = 5
+MIN_OPERATIONS = 5
 """The fewest operations behind a median."""
 
 
@@ -35,12 +35,12 @@ class Headroom:
         self._idle: deque[tuple[int, float]] = deque()
         """The time (ns) and the cores' idle share of each sample in the last 3 s."""
 
-    def lacking(self, clients: Iterable[Client]) -> list[str]:
+    def reasons_to_wait(self, clients: Iterable[Client]) -> list[str]:
         """Return why a fault should wait, although every client is served."""
         rising = [why for client in clients if client.is_prober and (why := _slowing_down(client))]
-        return rising + self._busy()
+        return rising + self._lack_of_idle_cpu()
 
-    def _busy(self) -> list[str]:
+    def _lack_of_idle_cpu(self) -> list[str]:
         """Return one reason if the cores were nearly full in the last stretch; none otherwise."""
         samples = (line for line in self._timeline.new_lines() if line["kind"] == MACHINE_EVENT)
         self._idle.extend((line["at"], line["data"]["idle"]) for line in samples)
@@ -62,7 +62,7 @@ def _slowing_down(client: Client) -> str:
 
     # Cut the latencies into whole groups, each with as many operations as the last stretch has.
     in_last_stretch = sum(last_end - op.end < STRETCH_NS for op in newest_first)
-    group_size = max(SAMPLES, in_last_stretch)
+    group_size = max(MIN_OPERATIONS, in_last_stretch)
     starts = range(0, len(latencies_ms) - group_size + 1, group_size)
     medians_ms = [median(latencies_ms[start : start + group_size]) for start in starts]
     if not medians_ms:
@@ -70,6 +70,6 @@ def _slowing_down(client: Client) -> str:
 
     latest_ms = medians_ms[0]
     best_ms = min(medians_ms)
-    if latest_ms <= RISE * best_ms + JITTER_MS:
+    if latest_ms <= MAX_RISE * best_ms + JITTER_MS:
         return ""
     return f"{client.title} has slowed down from {best_ms:.0f} to {latest_ms:.0f} ms"

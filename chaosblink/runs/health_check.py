@@ -44,7 +44,8 @@ def checking_health(target: Target, folder: Path, weakened: bool, progress: Prog
         for component in target.parts:
             _wait_until_healthy(target, component, progress)
     ignored_errors = (OSError, ValueError, PlatformError)
-    reporting = repeating_in_background(_LongWaitReporter(target, folder, progress).tell, 1.0, *ignored_errors)
+    reporter = _LongWaitReporter(target, folder, progress)
+    reporting = repeating_in_background(reporter.poll, 1.0, *ignored_errors)  # once a second
     with reporting, after_start.running_for_new_containers(target, folder / TIMELINE):
         yield
 
@@ -54,7 +55,7 @@ def wait_for_redundancy(target: Target, stores: Iterable[str], within: float) ->
     kinds = {store.partition("-")[0] for store in stores}  # a store with several replica sets is named `KIND-2`
     groups = [components.for_target(target, kind) for kind in kinds & {*target.components()}]
     with suppress(Timeout):
-        until(lambda: all(servers.redundant()[0] for servers in groups), within, "all is redundant", every=1)
+        until(lambda: all(servers.redundant().ok for servers in groups), within, "all is redundant", every=1)
 
 
 def not_begun_facts(target: Target, folder: Path) -> RoundFacts:
@@ -117,24 +118,24 @@ class _LongWaitReporter:
         self._target = target
         self._timeline = Tail(folder / TIMELINE)
         self._progress = progress
-        self._probe = ""
+        self._awaited_probe = ""
         """What the experiment is waiting for; empty while it is not."""
-        self._due = 0.0
+        self._next_report_at = 0.0
         """When the next line is to be printed."""
-        self._answer: dict[str, Any] = {}
+        self._failed_check: dict[str, Any] = {}
         """The last check of redundancy, with its `component` and `why`; empty if it passed."""
 
-    def tell(self) -> None:
-        """Print a line if one is due."""
+    def poll(self) -> None:
+        """Read the new events, and print a line if one is due."""
         for event in self._timeline.new_lines():
             if event["kind"] == "mark" and "probe" in event["data"]:  # it is empty when the probe ends
-                self._probe = event["data"]["probe"]
-                self._due = time.monotonic() + FIRST_REPORT_S
-                self._answer = {}
+                self._awaited_probe = event["data"]["probe"]
+                self._next_report_at = time.monotonic() + FIRST_REPORT_S
+                self._failed_check = {}
             elif event["kind"] == "redundant":
-                self._answer = {} if event["data"]["redundant"] else event["data"]
-        if self._probe and time.monotonic() >= self._due:
-            self._due = time.monotonic() + REPORT_EVERY_S
-            answer = self._answer
+                self._failed_check = {} if event["data"]["redundant"] else event["data"]
+        if self._awaited_probe and time.monotonic() >= self._next_report_at:
+            self._next_report_at = time.monotonic() + REPORT_EVERY_S
+            answer = self._failed_check
             why = f": {_with_advice(self._target, answer['component'], answer['why'])}" if answer else ""
-            self._progress(f"waiting until {self._probe}{why}")
+            self._progress(f"waiting until {self._awaited_probe}{why}")

@@ -53,9 +53,13 @@ def check_options(options: Options, earlier: Earlier) -> None:
 
 
 def find_highest_load(
-    target: Target, chosen: list[Experiment], options: Options, progress: Progress, run: Callable[[Options, Path], int]
+    target: Target,
+    chosen: list[Experiment],
+    options: Options,
+    progress: Progress,
+    run_once: Callable[[Options, Path], int],
 ) -> int:
-    """Let `run` make an ordinary run at each load, write the page, and return the exit code."""
+    """Let `run_once` make an ordinary run at each load, write the page, and return the exit code."""
     if len(chosen) != 1:
         raise PlatformError(ONE_EXPERIMENT)
     [experiment] = chosen
@@ -63,32 +67,32 @@ def find_highest_load(
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
     with target.hold():
         capacity_per_s = capacity.measure_requests_per_s(target, progress)
-    result = Search(
+    search = Search(
         experiment.name, experiment.title, capacity_per_s, cores=allowed_cores(), shares_cores=_shares_cores(target)
     )
     folder = run_folder.reserve_folder(f"{target.kind}-highest-load")
     folder.mkdir(parents=True, exist_ok=True)
 
-    def step(load: float) -> Step:
+    def try_load(load: float) -> Step:
         progress(f"trying {load:g} of {capacity_per_s:.0f} requests a second")
-        place = folder / highest_load.folder_of(load)
-        if place.exists():
+        step_folder = folder / highest_load.folder_of(load)
+        if step_folder.exists():
             progress("this is the second try, because service was not normal before the fault")
-            place.rename(f"{place}-first-try")
-        run(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), place)
-        return highest_load.step_of(place, load, _wait_for_health(target, experiment, progress))
+            step_folder.rename(f"{step_folder}-first-try")
+        run_once(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), step_folder)
+        return highest_load.step_of(step_folder, load, _wait_for_health(target, experiment, progress))
 
     try:
-        for each in bisection(capacity_per_s, step):
-            result.steps.append(each)
-        result = replace(result, finished=True)
+        for each in bisection(capacity_per_s, try_load):
+            search.steps.append(each)
+        search = replace(search, finished=True)
     finally:
-        click.echo(f"\n{' '.join(result.sentences())}\nreport: {highest_load.write(folder, result)}")
-        run_folder.write_verdict_file("PASSED" if result.succeeded else "FAILED", folder / PAGE)
-    return 0 if result.succeeded else 1
+        click.echo(f"\n{' '.join(search.sentences())}\nreport: {highest_load.write(folder, search)}")
+        run_folder.write_verdict_file("PASSED" if search.succeeded else "FAILED", folder / PAGE)
+    return 0 if search.succeeded else 1
 
 
-def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[Step]:
+def bisection(capacity_per_s: float, try_load: Callable[[float], Step]) -> Iterator[Step]:
     """Yield the steps. The search ends early if the platform does not recover, because no later step could begin."""
     low_percent = 0.0
     high_percent = 100.0
@@ -99,10 +103,10 @@ def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[
         if load in tried_loads:  # loads are whole numbers, so a small capacity has few of them
             return
         tried_loads.add(load)
-        result = step(load)
+        result = try_load(load)
         failed_only_before_fault = not (result.injected or result.unwell or result.lost_data)
         if failed_only_before_fault:  # try once more, because one bad moment must not halve the answer
-            result = step(load)
+            result = try_load(load)
         yield result
         if result.unwell:  # the platform has not recovered
             return

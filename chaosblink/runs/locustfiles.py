@@ -1,48 +1,38 @@
-"""Finds the files that a user's own locustfile needs in a pod, and tries it for a few seconds before a run.
+"""Finds the user's own locustfile, and the files that it needs.
 
-A run in a cluster gets only the files that we pack, so we follow the locustfile's imports and file names.
-
-For the trial, Locust runs our wrapper `loadtests/own_load.py`, which writes what it saw as JSON. In that `trial`,
-`succeeded` has a count and `failed` a reason for each request's name, and `errors` are the tasks' exceptions. `users`,
-`left_out` (user classes), `shape`, `fixed_count` and `think_s` (the longest pause) describe the simulated users.
+A run in a cluster gets only the files that we pack for its pod, so we follow the locustfile's imports and file names.
 """
 
 from __future__ import annotations
 
 import ast
-import json
 import os
-import subprocess
-import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-from chaosblink.clients import locust
-from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes.names import GRANTED_FILE, WITHOUT_RULES_FILE
-from chaosblink.runs.background_clients import LOCUSTFILE
 from chaosblink.system import text_files
-from chaosblink.system.child_process import ChildProcess
+from chaosblink.system.environment import PLATFORM_FILE_VARIABLE
 from chaosblink.system.text_files import FileError
 
+LOCUSTFILE = "own_locustfile.py"
+"""The name of the user's locustfile in a run's pod."""
 RESERVED_NAMES = ("platform", GRANTED_FILE, WITHOUT_RULES_FILE, LOCUSTFILE)
 """The names of the run's own files in its pod."""
-ENDS_WITHIN_S = 90.0
-"""Seconds after which a trial that has not ended counts as blocked."""
-REMEDIES = {
-    "has no host": "set `host` in that class; locust.conf and LOCUST_HOST are not read",
-    "ModuleNotFoundError": "put the module beside the locustfile, or add its package to the suite's image",
-    "FileNotFoundError": "put the file beside the locustfile, and write its name there in one piece",
-    "KeyError": "if that is an environment variable, put its value into a file: the run's pod does not get yours",
-}
-"""What to do about an error of the user's code, by a text that it contains."""
 
 
-def files_to_pack(platform: Path, parts: Parts) -> dict[str, bytes]:
-    """Return the `with_dependencies` of the locustfile that a platform file names; empty if it names none."""
-    return with_dependencies(platform.parent / parts.locustfile) if parts.locustfile else {}
+def users_locustfile() -> Path | None:
+    """Return the locustfile that came with a platform file; None if there is none."""
+    if PLATFORM_FILE_VARIABLE not in os.environ:  # it names our copy of the platform file
+        return None
+    file = Path(os.environ[PLATFORM_FILE_VARIABLE]).with_name(LOCUSTFILE)
+    return file if file.exists() else None
+
+
+def files_to_pack(platform_path: Path, parts: Parts) -> dict[str, bytes]:
+    """Return the locustfile that a platform file names, with the files that it uses; empty if it names none."""
+    return with_dependencies(platform_path.parent / parts.locustfile) if parts.locustfile else {}
 
 
 def with_dependencies(locustfile: Path) -> dict[str, bytes]:
@@ -109,62 +99,3 @@ def _path_in(node: ast.AST) -> str:
     if isinstance(node, ast.Constant) and isinstance(node.value, str) and not node.value.startswith("/"):
         return node.value
     return ""
-
-
-def trial_problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
-    """Try the locustfile. Return a line if it is unusable; otherwise print what the user should know.
-
-    `bound_s` is the shortest outage that the run must be able to notice.
-    """
-    with tempfile.TemporaryDirectory() as folder:
-        result = Path(folder, "seen.json")
-        log = Path(folder, "log")
-        with ChildProcess("your locustfile", locust.users_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
-            try:
-                load.wait(ENDS_WITHIN_S)
-            except subprocess.TimeoutExpired:
-                return [f"locustfile: it blocks Locust for {ENDS_WITHIN_S:g} s; run it with `locust` to see why"]
-        trial = json.loads(result.read_text()) if result.exists() else {}
-        if "No User class found" in log.read_text(errors="replace"):
-            return ["locustfile: it has no user class; add one that inherits from HttpUser"]
-    if problem := _why_unusable(trial):
-        return [f"locustfile: {problem}"]
-    progress(f"locustfile: {sum(trial['succeeded'].values())} requests succeeded")
-    for note in _warnings(trial, bound_s):
-        progress(f"warning: locustfile: {note}")
-    return []
-
-
-def _why_unusable(trial: dict[str, Any]) -> str:
-    """Return why a trial shows the locustfile to be unusable, or "". `trial` is empty if Locust wrote no result."""
-    if trial.get("errors") and not (trial["succeeded"] and trial.get("users")):
-        error = trial["errors"][0]
-        return "; ".join([error, *(remedy for text, remedy in REMEDIES.items() if text in error)])
-    if trial.get("failed") and not trial["succeeded"]:
-        return f"every request failed: {_never_succeeded(trial)}"
-    if not trial.get("users"):
-        return "Locust or its users stop by themselves; they must go on until the run ends them"
-    return "" if trial["succeeded"] else "it made no request that Locust counts; use self.client in a task"
-
-
-def _never_succeeded(trial: dict[str, Any]) -> str:
-    """Return the requests that never succeeded, each with its reason."""
-    return join_names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
-
-
-def _warnings(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
-    users = f"a run has {locust.DEFAULT_USERS} users"
-    if trial["shape"]:
-        yield f"the load shape {trial['shape']} is ignored, because {users}"
-    if trial["fixed_count"] > locust.DEFAULT_USERS:
-        yield f"fixed_count asks for {trial['fixed_count']} users, but {users}"
-    if trial["left_out"]:
-        yield f"{join_names(trial['left_out'])} will not run, because {users}; move the tasks into another class"
-    if failed := _never_succeeded(trial):
-        yield f"these requests fail without a fault: {failed}"
-    if trial["errors"]:
-        yield f"a task fails without a fault: {trial['errors'][0]}"
-    if trial["think_s"] >= bound_s:
-        yield f"users pause for up to {trial['think_s']:.0f} s and may miss an outage of {bound_s:g} s; lower wait_time"
-    if not trial["think_s"]:
-        yield "users send requests without a pause; set wait_time unless you want that load"

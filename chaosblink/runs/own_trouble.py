@@ -1,6 +1,7 @@
-"""Notices our own trouble while a round is recorded: a recorder that dies, or a full disk.
+"""Notices damage that our own side does to a round's recording: a recorder that dies, or a full disk.
 
-A recorder is a child process that writes a round's files. A gap in them must not be blamed on the platform.
+A recorder is a child process that writes a round's files. A gap in them must not be blamed on the platform, so
+round.json describes it under `own_trouble`. The functions below wait until the disk has space again, and repair files.
 """
 
 from __future__ import annotations
@@ -25,55 +26,59 @@ _LOOK_EVERY_S = 0.2
 
 
 class RecordingDamaged(PlatformError):
-    """Our own trouble has spoilt a round's recording."""
+    """A round's recording has a gap, because a recorder died or our disk was full."""
 
 
 class RecorderWatchdog:
-    """Watches one experiment's recorders and their disk, and remembers the first trouble."""
+    """Watches one experiment's recorders and their disk, and remembers the first damage.
+
+    `add` each recorder when it starts. Then poll `damage` or `raise_if_damaged` inside a `watching_disk` block.
+    """
 
     def __init__(self, run: Path) -> None:
         self._run = run
-        self._recorders: dict[ChildProcess, tuple[str, ...]] = {}
-        self._last_well_at = time.monotonic_ns()
-        """When `look` last saw no trouble (ns). The recordings can be trusted up to then."""
+        self._files_by_recorder: dict[ChildProcess, list[str]] = {}
+        """The names of the files that each recorder's death would damage."""
+        self._last_intact_ns = time.monotonic_ns()
+        """When `damage` last found none. The recordings can be trusted up to then."""
         self._disk_was_full = False
-        self._trouble: RecordingTrouble | None = None
+        self._damage: RecordingTrouble | None = None
 
-    def add(self, recorder: ChildProcess, *files: str) -> ChildProcess:
+    def add(self, recorder: ChildProcess, writes_to: list[str]) -> ChildProcess:
         """Watch a recorder that writes these files of a round, and return it."""
-        self._recorders[recorder] = files
+        self._files_by_recorder[recorder] = writes_to
         return recorder
 
     @contextmanager
     def watching_disk(self) -> Iterator[None]:
-        """Keep trying the disk during the block, because it may have room again before the next `look`."""
+        """Keep trying the disk during the block, because it may have room again before the next poll."""
         with repeating_in_background(self._try_disk, _LOOK_EVERY_S):
             yield
 
-    def look(self, error: BaseException | None = None) -> RecordingTrouble | None:
-        """Return the trouble so far, if any. `error` is one that a full disk may have caused."""
+    def damage(self, error: BaseException | None = None) -> RecordingTrouble | None:
+        """Check now, and return the damage so far, if any. `error` is one that a full disk may have caused."""
         now = time.monotonic_ns()
         self._try_disk()
-        dead = [each for each in self._recorders if each.died]
+        dead = [each for each in self._files_by_recorder if each.died]
         if self._disk_was_full or _is_disk_full_error(error):  # it also kills recorders
             self._disk_was_full = True
             damaged = [HISTORY, JOURNAL, TIMELINE]
             why = "our own disk was full"
         elif dead:
-            damaged = sorted({file for each in dead for file in self._recorders[each]})
+            damaged = sorted({file for each in dead for file in self._files_by_recorder[each]})
             # The recorder named "your locustfile" becomes "our locustfile process".
             why = "; ".join(f"our {each.name.removeprefix('your ')} process {each.last_words}" for each in dead)
         else:
-            self._last_well_at = now
+            self._last_intact_ns = now
             return None
-        first_cause = self._trouble["why"] if self._trouble else why
-        self._trouble = RecordingTrouble(why=first_cause, since=self._last_well_at, damaged=damaged)
-        return self._trouble
+        first_cause = self._damage["why"] if self._damage else why
+        self._damage = RecordingTrouble(why=first_cause, since=self._last_intact_ns, damaged=damaged)
+        return self._damage
 
-    def check(self) -> None:
+    def raise_if_damaged(self) -> None:
         """Raise OwnTrouble if there has been any."""
-        if trouble_now := self.look():
-            raise RecordingDamaged(trouble_now["why"])
+        if damage := self.damage():
+            raise RecordingDamaged(damage["why"])
 
     def _try_disk(self) -> None:
         if not has_disk_space(self._run):

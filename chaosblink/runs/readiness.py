@@ -28,7 +28,7 @@ from chaosblink.waiting import Timeout, until
 
 _SETTLES_WITHIN_S = 60.0
 """Seconds in which a rule may recover after service is back. A manager needs several of its cycles to tidy up."""
-_FRESH_S = 6.0
+_REUSABLE_FOR_S = 6.0
 """Seconds for which a round's last reading also serves the next round, whose writers may take half of them to start."""
 
 
@@ -54,17 +54,17 @@ def record_after_recovery(target: Target, before: Reading, folder: Path, progres
     deletes_data = bool(run_facts.read_as_stored(folder.parents[1]).get("options", {}).get("deletes_data"))
     latest = Readiness()
 
-    def settled() -> bool:
+    def read_and_compare() -> bool:
         nonlocal latest
         after = _take_reading(target, stores=before.sizes, before=before.rules)
         latest = Readiness(before, after, unsettled, deletes_data)
         return not (broken_rules(latest) or rules_in_doubt(latest))
 
-    if not settled():
-        awaited = join_names([each.rule for each in (*broken_rules(latest), *rules_in_doubt(latest))])
-        progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
+    if not read_and_compare():
+        awaited_rules = join_names([each.rule for each in (*broken_rules(latest), *rules_in_doubt(latest))])
+        progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited_rules}")
         with suppress(Timeout):
-            until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
+            until(read_and_compare, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
     readiness.write(folder, latest)
 
 
@@ -74,7 +74,7 @@ def _reusable_results(experiment: Path) -> list[RuleResult] | None:
     Reading them again would take another burst of logins, which slows a small platform.
     """
     for file in experiment.glob(f"round-*/{READINESS}"):
-        if 0 <= time.time() - file.stat().st_mtime < _FRESH_S:
+        if 0 <= time.time() - file.stat().st_mtime < _REUSABLE_FOR_S:
             last = readiness.read(file.parent)
             return last.after.rules if last and last.after.rules == last.before.rules else None
     return None

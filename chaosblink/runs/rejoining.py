@@ -24,11 +24,11 @@ EVERY_S = 0.5
 
 @contextmanager
 def recording_redundancy(
-    target: Target, experiment: Experiment, timeline: Path, mark: Callable[..., None]
+    target: Target, experiment: Experiment, timeline: Path, add_event: Callable[..., None]
 ) -> Iterator[None]:
     """Note when the component is redundant after each fault of the block. Then wait for that, or for the limit.
 
-    `mark(kind, **data)` adds an event to the timeline.
+    `add_event(kind, **data)` adds an event to the timeline.
     """
     component = experiment.component
     is_users_own = experiment.has_file and not experiment.storm_s  # built-in ones are generated, and have no file
@@ -37,15 +37,15 @@ def recording_redundancy(
         return
     settings = methods.FileSettings(target.parts.content).settings(component, experiment.name)
     within = settings.redundant_within
-    rejoin = _RedundancyPoller(components.for_target(target, component), Tail(timeline), mark)
+    poller = _RedundancyPoller(components.for_target(target, component), Tail(timeline), add_event)
     with repeating_in_background(
-        rejoin.look, EVERY_S, Exception, ends_within=within
+        poller.poll, EVERY_S, Exception, ends_within=within
     ):  # client libraries raise their own types
         yield
 
     def is_over() -> bool:
-        rejoin.look()
-        return not rejoin.is_due
+        poller.poll()
+        return not poller.awaits_redundancy
 
     with suppress(Timeout):
         until(is_over, within + methods.REDUNDANCY_GRACE_S, f"{component} is redundant", every=EVERY_S)
@@ -54,20 +54,20 @@ def recording_redundancy(
 class _RedundancyPoller:
     """Asks the servers from the end of a fault until they are redundant."""
 
-    def __init__(self, servers: components.Server, timeline: Tail, mark: Callable[..., None]) -> None:
+    def __init__(self, servers: components.Server, timeline: Tail, add_event: Callable[..., None]) -> None:
         self._servers = servers
         self._timeline = timeline
-        self._mark = mark
-        self.is_due = False
+        self._mark = add_event
+        self.awaits_redundancy = False
         """Whether the last fault was undone, and the servers have not been redundant since."""
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Note the servers' answer in the timeline, if one is due."""
         for event in self._timeline.new_lines():
             # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
             if event["kind"] == "fault" and event["data"].get("event") in ("bitten", "reverted"):
-                self.is_due = event["data"]["event"] == "reverted"
-        if self.is_due:
+                self.awaits_redundancy = event["data"]["event"] == "reverted"
+        if self.awaits_redundancy:
             answer = self._servers.redundant()
             self._mark("redundant", component=self._servers.name, redundant=answer.ok, why=answer.why)
-            self.is_due = not answer.ok
+            self.awaits_redundancy = not answer.ok

@@ -1,8 +1,7 @@
 """Runs the rounds of one experiment, one after another. Each injects the experiment's fault once (`round_steps`).
 
-Some clients record throughout all rounds (`streams`), and the test data of all clients is removed at the end
-(`scratch`). A round that ends before its fault, for a reason outside the platform, is a *false start* and may be
-started again. *Our own trouble* is a recording process that has died, or our disk being full.
+Around the rounds, it starts the background clients that span them all, and at the end removes the clients' test data.
+A round that ends before its fault, for a reason outside the platform, is a *false start* and may be started again.
 """
 
 from __future__ import annotations
@@ -21,9 +20,11 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import GO_FILE
 from chaosblink.report.console import RoundLine
 from chaosblink.runs import evidence, false_start, health_check, scratch, scratch_ledger
-from chaosblink.runs.background_clients import BackgroundClients, LoginHandover
+from chaosblink.runs.background_clients import BackgroundClients
+from chaosblink.runs.login_handover import LoginHandover
 from chaosblink.runs.own_trouble import RecorderWatchdog, remove_torn_lines, wait_for_disk_space
 from chaosblink.runs.rates import Rates
+from chaosblink.runs.round_context import RoundContext
 from chaosblink.runs.round_steps import RoundAttempt
 
 
@@ -34,66 +35,66 @@ def run_rounds(
     planned: list[PlannedRound],
     weakened: bool,
     progress: Callable[[str], None],
-    interlude: LoginHandover | None = None,
+    login_handover: LoginHandover | None = None,
     rates: Rates | None = None,
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
-    `run` is the run's folder. `interlude` keeps logins going between two experiments. `rates` default to the run's.
+    `run` is the run's folder, and `rates` default to its own. `login_handover` spans the gap between experiments.
 
     Raise FailedBaseline or Timeout if the platform is not ready, or FalseStart if the machine may be the cause.
     Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
-    Our own trouble raises FalseStart before a fault, and OwnTrouble once the spoilt round is recorded.
+    A dead recorder or a full disk raises FalseStart before a fault, and RecordingDamaged after it.
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
     # The platform's plug-in may have to prepare each round, for example by moving the victims to another node.
     prepare = partial(extras.for_target(target).prepare, experiment.content.get("controls", []), run / experiment.name)
     needs_preparation = prepare()  # this call prepares the first round
-    if needs_preparation and interlude:
-        interlude.end()  # the preparation may interrupt logins on purpose
-    streams = BackgroundClients(target, run, experiment, interlude, rates)
+    if needs_preparation and login_handover:
+        login_handover.stop()  # the preparation may interrupt logins on purpose
+    background = BackgroundClients(target, run, experiment, login_handover, rates)
     first = planned[0]
     folders = [run / each.folder for each in planned]
-    with scratch.cleaning_up_afterwards(target, streams, progress) as specs_to_clean_up, ExitStack() as running:
-        # These two run after the streams have ended and added their lines to the rounds' files.
+    with scratch.cleaning_up_afterwards(target, background, progress) as specs_to_clean_up, ExitStack() as running:
+        # These two run after the background clients have ended and added their lines to the rounds' files.
         running.callback(evidence.redact_and_seal, folders)
         running.callback(evidence.write_event_logs, folders)
         with (
-            _false_start_if_recording_fails(streams.lookout, run, first),
+            _false_start_if_recording_fails(background.watchdog, run, first),
             false_start.raising_if_cpu_saturated(folders[0] / GO_FILE),
         ):
-            running.enter_context(streams)
+            running.enter_context(background)
         for current, folder in zip(planned, folders, strict=True):
             progress(_announcement(current, planned[-1].round, experiment))
-            with _false_start_if_recording_fails(streams.lookout, run, current):
+            with _false_start_if_recording_fails(background.watchdog, run, current):
                 if needs_preparation and current is not first:
-                    streams.outside_rounds(prepare)
+                    background.run_between_rounds(prepare)
                 if experiment.storm_s:
                     progress(storm_plan.plan_text(target, current.seed, experiment.storm_s, current.command))
                 with (
                     health_check.checking_health(target, folder, weakened, progress),
                     false_start.raising_if_cpu_saturated(folder / GO_FILE),
                 ):
-                    under_way = RoundAttempt(target, run, experiment, current, streams, progress)
-                    scratch_ledger.add_notes(target, under_way.clients.spec)
-                    specs_to_clean_up.append(under_way.clients.spec)
-                    under_way.run(weakened)
-        streams.until_recovered()
+                    context = RoundContext(target, run, experiment, current, background, progress)
+                    scratch_ledger.add_notes(target, context.clients.spec)
+                    specs_to_clean_up.append(context.clients.spec)
+                    RoundAttempt(context).run(weakened)
+        background.wait_until_still_normal()
 
 
 @contextmanager
-def _false_start_if_recording_fails(lookout: RecorderWatchdog, run: Path, current: PlannedRound) -> Iterator[None]:
-    """Turn an error before the round's fault into FalseStart if we had trouble of our own."""
+def _false_start_if_recording_fails(watchdog: RecorderWatchdog, run: Path, current: PlannedRound) -> Iterator[None]:
+    """Turn an error before the round's fault into FalseStart if a recorder has died, or our disk was full."""
     try:
         yield
     except Exception as error:  # a full disk causes errors of any type
         fault_was_released = (run / current.folder / GO_FILE).exists()
-        if fault_was_released or not (trouble := lookout.look(error)):
+        if fault_was_released or not (damage := watchdog.damage(error)):
             raise
         wait_for_disk_space(run)
         remove_torn_lines(run / current.folder)
-        raise false_start.FalseStart(trouble["why"]) from None
+        raise false_start.FalseStart(damage["why"]) from None
 
 
 def _announcement(current: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:

@@ -3,7 +3,6 @@
 A path is one client's route to one store, such as `vault/fresh`. The paths *in focus* lead to the component under
 fault, and time its outage. The *bystanders* show that other stores go on. *Patient* paths have no deadline, and look
 for lost writes and second leaders. The *writers* are the one child process that drives all of these for a round.
-`streams` has the clients that span all rounds of an experiment, and the run's request rates.
 """
 
 from __future__ import annotations
@@ -23,7 +22,9 @@ from chaosblink.instances import one_line
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import LOGS, WORKLOAD
 from chaosblink.recording.round_facts import PathFacts, RoundFacts
-from chaosblink.runs.background_clients import BackgroundClients, users_locustfile
+from chaosblink.runs.background_clients import BackgroundClients
+from chaosblink.runs.locustfiles import users_locustfile
+from chaosblink.runs.rates_wording import load_in_words
 from chaosblink.system.child_process import ChildProcess
 
 
@@ -49,12 +50,14 @@ class RoundClients:
 
 
 def choose(
-    target: Target, run: Path, experiment: Experiment, planned: PlannedRound, streams: BackgroundClients
+    target: Target, run: Path, experiment: Experiment, planned: PlannedRound, background: BackgroundClients
 ) -> RoundClients:
     """Return the writers for a round, at the run's rates."""
     restarts = "-again" * len(planned.false_starts)  # each start of a round writes under its own id
     run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
-    spec = workload.client_spec(target, run_id, run / planned.folder, [], streams.book, experiment.redis_wait)
+    spec = workload.client_spec(
+        target, run_id, run / planned.folder, [], background.address_book, experiment.redis_wait
+    )
 
     plugins_focus = extras.for_target(target).focus_paths(experiment.component, experiment.takes_a_node)
     focus = plugins_focus or workload.focus_paths(experiment.component, planned.set)
@@ -65,7 +68,7 @@ def choose(
     patient = storm_plan.patient_paths(spec) if experiment.storm_s else workload.patient_paths(spec, focus)
 
     def allowed_at_run_rates(paths: list[PathSpec]) -> list[PathSpec]:
-        return streams.rates.applied(workload.allowed_paths(spec, paths))
+        return background.rates.with_intervals(workload.allowed_paths(spec, paths))
 
     focus = allowed_at_run_rates(focus)
     bystanders = allowed_at_run_rates(bystanders + to_users_application)
@@ -73,25 +76,25 @@ def choose(
     return RoundClients(replace(spec, paths=focus + bystanders + patient), focus, bystanders, patient)
 
 
-def client_facts(clients: RoundClients, streams: BackgroundClients) -> RoundFacts:
+def client_facts(clients: RoundClients, background: BackgroundClients) -> RoundFacts:
     """Return the keys of round.json that describe these writers, and the clients that span all rounds."""
-    rates = streams.rates
+    rates = background.rates
     return RoundFacts(
-        paths=_path_facts(clients, streams),
+        paths=_path_facts(clients, background),
         patient_paths=[path.path for path in clients.patient],
-        under_load=streams.with_logins,
-        load=rates.stated,
-        offered=rates.per_second,
-        locust_rate=rates.arriving if streams.with_logins else 0,
+        under_load=background.has_logins,
+        load=load_in_words(rates),
+        offered=rates.total_per_second,
+        locust_rate=rates.arrival_rate if background.has_logins else 0,
         pace=rates.pace,
         one_set=all(name.partition("-")[2] in ("", "1") for name in clients.stores),  # no `STORE-2`: one replica set
     )
 
 
-def _path_facts(clients: RoundClients, streams: BackgroundClients) -> dict[str, PathFacts]:
+def _path_facts(clients: RoundClients, background: BackgroundClients) -> dict[str, PathFacts]:
     """Return the interval and the deadlines of each timed path, including the logins and the user's locustfile."""
     in_focus = {path.path for path in clients.focus} or {"login"}  # without a path in focus, logins time the outage
-    logins = streams.rates.applied(workload.login_paths(clients.spec))
+    logins = background.rates.with_intervals(workload.login_paths(clients.spec))
     own_load = (
         [PathSpec(USER_LOCUSTFILE_PATH, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE_MS)]
         if users_locustfile()

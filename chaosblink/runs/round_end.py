@@ -2,8 +2,8 @@
 
 A round is one injection of a fault, and `folder` holds its recordings. Two groups of clients have written. Our own
 writers run for one round; some have deadlines (HISTORY) and some have none (PATIENT_WRITES). The *stock clients* are
-ordinary client libraries, and run through all rounds of an experiment (`streams`). As in Jepsen, a *final read* lists
-the writes that one server holds at the end.
+ordinary client libraries, and run through all rounds of an experiment (`background`). As in Jepsen, a *final read*
+lists the writes that one server holds at the end.
 """
 
 from __future__ import annotations
@@ -35,20 +35,22 @@ from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.own_trouble import retry_if_disk_full
 
 
-def record_final_reads(folder: Path, spec: Spec, streams: BackgroundClients, facts: RoundFacts, t0: int) -> None:
-    """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
+def record_final_reads(
+    folder: Path, spec: Spec, background: BackgroundClients, facts: RoundFacts, fault_hit_ns: int
+) -> None:
+    """Record what each server of `spec` holds, and which acknowledged writes it lacks."""
     reads = read_all_stores(spec)
     written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT_WRITES)
     # A user's maintenance may have moved a store or changed our password. We then no longer see that store properly,
     # and what looks like a lost write may not be one.
     unseen = facts.get("unseen", {})
     if unseen:
-        written = discount_bypassing_writes(written, unseen, t0)
-        before_fault = [op for op in written if op.end < t0]
+        written = discount_bypassing_writes(written, unseen, fault_hit_ns)
+        before_fault = [op for op in written if op.end < fault_hit_ns]
         reads = [unseen_stores.incomplete_if_inconclusive(read, unseen, before_fault) for read in reads]
     append_records(folder / FINAL_READS, reads)
 
-    stock_writes, stock_reads = streams.read_stock_writes(reads, spec.instances if unseen else None)
+    stock_writes, stock_reads = background.read_stock_writes(reads, spec.instances if unseen else None)
     append_records(folder / STOCK_READS, stock_reads)
     round_began = min((op.start for op in written), default=0)
     stock_writes = [op for op in stock_writes if op.start > round_began]
@@ -72,17 +74,17 @@ def copy_logs(target: Target, folder: Path, starts: Mapping[str, float]) -> None
                 file.write(text)
 
 
-def fault_outcome_facts(folder: Path, component: str, t0: int) -> RoundFacts:
-    """Return the victims, the time from `t0` (ns) until the component was redundant again, and what the fault left."""
+def fault_outcome_facts(folder: Path, component: str, fault_hit_ns: int) -> RoundFacts:
+    """Return the victims, the time from the fault until the component was redundant again, and any residue."""
     events = read_events(folder / TIMELINE)
     faults = [event.data for event in events if event.kind == "fault"]
     hits = [fault for fault in faults if fault.get("event") == "bitten"]  # the proof that a fault took effect
     answers = [event for event in events if event.kind == "redundant" and event.data["component"] == component]
-    redundant_at = [answer.at for answer in answers if answer.data["redundant"] and answer.at > t0]
+    redundant_at = [answer.at for answer in answers if answer.data["redundant"] and answer.at > fault_hit_ns]
     return {
         "selector": hits[0]["selector"],
         "victims": list(dict.fromkeys(name for hit in hits for name in hit["victims"])),
-        "redundant_ms": (redundant_at[0] - t0) / 1e6 if redundant_at else None,
+        "redundant_ms": (redundant_at[0] - fault_hit_ns) / 1e6 if redundant_at else None,
         "residue": [left for fault in faults if fault.get("event") == "residue" for left in fault.get("left", [])],
     }
 

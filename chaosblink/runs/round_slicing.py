@@ -1,4 +1,4 @@
-"""Shares out the recordings of the clients that span an experiment (`streams`) among the folders of its rounds.
+"""Cuts the recordings of the background clients, which span an experiment, into one part for each of its rounds.
 
 Each round injects one fault, and is judged from its own folder alone. A recording is a file of JSON lines, each an
 operation or an event. STOCK_WRITES is that of the *stock clients*: ordinary client libraries, which may hang for long.
@@ -7,9 +7,10 @@ operation or an event. STOCK_WRITES is that of the *stock clients*: ordinary cli
 from __future__ import annotations
 
 import json
+import time
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
@@ -28,20 +29,56 @@ _TIME_KEYS = {
     ARRIVALS: ("due", "end"),
     STOCK_WRITES: ("start", "end"),
 }
-"""For each file of the streams, the keys with a line's start and end."""
+"""For each recording, the keys with a line's start and end."""
 _by_start = attrgetter("start")
 
 
 @dataclass(frozen=True, slots=True)
 class RoundSpan:
-    """The part of the streams that belongs to one round, in ns of the monotonic clock."""
+    """The times that limit one round's part of the recordings, on the monotonic clock."""
 
-    recovered_before: int
-    """When the previous round had recovered, or when all clients had started. The round's recording begins here."""
-    injecting: int
+    began_ns: int
+    """When the previous round had recovered, or when all clients had started."""
+    injecting_ns: int
     """When its fault was requested."""
-    ended: int = 0
-    """When the next round's preparation began, which may replace a leader on purpose; 0 if there was none."""
+    cut_ns: int | None = None
+    """When it must end, if that is before the next fault: the next round's preparation may replace a leader."""
+
+
+class RoundSpans:
+    """Collects the spans while the rounds run: `begin_next` before each round, and `add` after it."""
+
+    def __init__(self) -> None:
+        self.by_folder: dict[Path, RoundSpan] = {}
+        """The rounds that were added, in order."""
+        self.current_began_ns = 0
+        self._damaged_round: Path | None = None
+
+    @property
+    def last_began_ns(self) -> int:
+        """When the last round that was added began; 0 if there is none."""
+        return max((span.began_ns for span in self.by_folder.values()), default=0)
+
+    def begin_next(self) -> None:
+        """Let the next round's span begin now."""
+        self.current_began_ns = time.monotonic_ns()
+
+    def add(self, folder: Path, injecting_ns: int) -> None:
+        """Add the current round."""
+        self.by_folder[folder] = RoundSpan(self.current_began_ns, injecting_ns)
+
+    def add_damaged(self, folder: Path, injecting_ns: int) -> None:
+        """Add a round in which a recorder died or our disk was full, unless it was added before. It is never cut."""
+        self.by_folder.setdefault(folder, RoundSpan(self.current_began_ns, injecting_ns))
+        self._damaged_round = folder
+
+    def cut_last(self, at_ns: int) -> None:
+        """End the last round that was added at this time, unless it is damaged or was cut before."""
+        if not self.by_folder:
+            return
+        folder, span = next(reversed(self.by_folder.items()))
+        if folder != self._damaged_round and span.cut_ns is None:
+            self.by_folder[folder] = replace(span, cut_ns=at_ns)
 
 
 class _Line(NamedTuple):
@@ -52,28 +89,28 @@ class _Line(NamedTuple):
     text: str
 
 
-def copy_into_rounds(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
-    """Copy the streams' lines into each round's folder, from the previous recovery up to the next fault.
+def copy_into_rounds(source: Path, spans: dict[Path, RoundSpan], ended_ns: int) -> None:
+    """Copy the lines of the recordings in `source` into each round's folder, from the last recovery to the next fault.
 
-    `spans` has the rounds by their folders, and the last one lasts until `ended`. The calm between two faults belongs
-    to both rounds: it shows that one recovered, and that the other began healthy. A line that a fault interrupts
-    belongs only to that fault's round.
+    `spans` has the rounds by their folders, and the last one lasts until `ended_ns`. The calm between two faults
+    belongs to both rounds: it shows that one recovered, and that the other began healthy. A line that a fault
+    interrupts belongs only to that fault's round.
     """
-    next_faults = [*(span.injecting for span in spans.values()), ended][1:]
+    next_faults = [*(span.injecting_ns for span in spans.values()), ended_ns][1:]
     for name, (start_key, end_key) in _TIME_KEYS.items():
-        if not (streams / name).exists():
+        if not (source / name).exists():
             continue
-        lines = sorted(_as_lines(read_json_lines(streams / name), start_key, end_key), key=_by_start)
+        lines = sorted(_as_lines(read_json_lines(source / name), start_key, end_key), key=_by_start)
         for (folder, span), next_fault in zip(spans.items(), next_faults, strict=True):
-            cut = span.ended or next_fault
-            first = bisect_left(lines, span.recovered_before, key=_by_start)
+            cut = span.cut_ns or next_fault
+            first = bisect_left(lines, span.began_ns, key=_by_start)
             last = bisect_left(lines, cut, key=_by_start)
             begun_in_round = lines[first:last]
-            chosen = [line for line in begun_in_round if line.end < cut]
+            of_round = [line for line in begun_in_round if line.end < cut]
             if name == STOCK_WRITES:
-                chosen += _hanging_writes(begun_in_round, cut)
+                of_round += _hanging_writes(begun_in_round, cut)
             name_in_round = HISTORY if name == OWN_REQUESTS else name  # a user's locustfile is judged like our clients
-            _merge(folder / name_in_round, chosen, start_key)
+            _merge(folder / name_in_round, of_round, start_key)
 
 
 def merge_into(file: Path, added: Iterable[dict[str, Any]]) -> None:

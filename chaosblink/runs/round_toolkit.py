@@ -25,10 +25,10 @@ _OUTPUT = "chaos.log"
 
 
 class FaultTimes(NamedTuple):
-    """When a round's first fault was requested, and when it was proven to have taken effect (monotonic ns)."""
+    """When a round's first fault was requested, and when it was proven to have taken effect, on the monotonic clock."""
 
-    injecting: int
-    bitten: int
+    requested_ns: int
+    took_effect_ns: int
 
 
 def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: Path, weakened: bool) -> ChildProcess:
@@ -63,11 +63,11 @@ def raise_if_ended(toolkit: ChildProcess) -> None:
 
 def fault_times(folder: Path) -> FaultTimes:
     """Return the times of the fault in a round's timeline; PlatformError if no fault took effect."""
-    first: dict[str, int] = {}
+    first_time_of: dict[str, int] = {}
     for event in read_events(folder / TIMELINE):
         if event.kind == "fault":
-            first.setdefault(event.data["event"], event.at)
-    if "bitten" not in first:
+            first_time_of.setdefault(event.data["event"], event.at)
+    if "bitten" not in first_time_of:  # the event that proves the effect
         reason = errors_in_log((folder / LOGS / _OUTPUT).read_text(errors="replace"))
         raise PlatformError(f"no fault was injected; the Chaos Toolkit said: {reason}")
-    return FaultTimes(first.get("injecting", first["bitten"]), first["bitten"])
+    return FaultTimes(first_time_of.get("injecting", first_time_of["bitten"]), first_time_of["bitten"])

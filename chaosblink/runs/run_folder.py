@@ -72,12 +72,12 @@ def check_can_write_runs() -> None:
         raise PlatformError(CWD_REMOVED_ERROR) from None
     if not names.in_pod() and (why := why_unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
-        step = chown if runs.parent.exists() else "change to a folder that you own"
-        raise PlatformError(f"no run can be written to {runs}: {why}; {step}")
-    free = shutil.disk_usage(nearest_existing(runs)).free / 1e6
-    if free < MIN_FREE_MB:
+        remedy = chown if runs.parent.exists() else "change to a folder that you own"
+        raise PlatformError(f"no run can be written to {runs}: {why}; {remedy}")
+    free_mb = shutil.disk_usage(nearest_existing(runs)).free / 1e6
+    if free_mb < MIN_FREE_MB:
         raise PlatformError(
-            f"no run can be written to {runs}: {free:.0f} MB of disk space are left, and it needs {MIN_FREE_MB}; "
+            f"no run can be written to {runs}: {free_mb:.0f} MB of disk space are left, and it needs {MIN_FREE_MB}; "
             "remove old runs there"
         )
 

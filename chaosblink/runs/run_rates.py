@@ -15,8 +15,9 @@ from chaosblink.clients.locust import DEFAULT_USERS
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import reruns
 from chaosblink.platforms import Target
-from chaosblink.runs import capacity, default_load, rates
-from chaosblink.runs.background_clients import users_locustfile
+from chaosblink.runs import capacity, default_load, rate_choice, rates
+from chaosblink.runs.locustfiles import users_locustfile
+from chaosblink.runs.rates_wording import rates_summary
 
 Progress = Callable[[str], None]
 
@@ -35,14 +36,14 @@ def choose(
     load = options.load
     if options.baseline_rates:
         baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
-        chosen = rates.rates_like_baseline(baseline, chosen)
-        load = load or rates.baseline_load_share(baseline)
+        chosen = rate_choice.rates_like_baseline(baseline, chosen)
+        load = load or rate_choice.baseline_load_share(baseline)
     if load is not None:
         number, is_share = rates.parse_load_option(load)
         measured_capacity = capacity.measure_requests_per_s(target, progress) if is_share else None
         per_second = rates.load_at_percent(measured_capacity, number) if measured_capacity else number
-        chosen = chosen.under(per_second, measured_capacity)
-    progress(chosen.summary)
+        chosen = chosen.with_load(per_second, measured_capacity)
+    progress(rates_summary(chosen))
     if load is not None and users_locustfile():
         progress(f"warning: --load does not apply to your locustfile, which keeps its {DEFAULT_USERS} users")
     return chosen

@@ -1,17 +1,14 @@
 """Removes the test data (scratch data) that our clients wrote to the user's stores, and reports any that stays.
 
-`ledger` has a note about all such data, also that of a killed run. Removal needs a leader, so it is retried while the
-store recovers. This module also renews the credentials that the clean-up will need.
-
-A `Spec` holds the settings of one client process. Each round has its own writers, and `streams` has the clients that
-span all rounds of an experiment. A store is *unseen* if a user's maintenance has moved it or changed our password.
+`scratch_ledger` has a note about all such data, also that of a killed run. Removal needs a leader, so it is retried
+while the store recovers. A `Spec` holds the settings of one client process.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -38,56 +35,56 @@ QUICK_CLEAN_WITHIN_S = 45.0
 """Seconds to wait for a leader that removes the data after an interrupt: half of the pod's grace period."""
 USUAL_CLEAN_WITHIN_S = 180.0
 """Seconds to wait for a leader that removes the data after an experiment that was not interrupted."""
-CHORES_EVERY_S = 2.0
-"""Seconds between two renewals of credentials, and between two looks at what a store deletes by itself."""
+POLICY_CHECK_EVERY_S = 2.0
+"""Seconds between two looks at what a store deletes by itself."""
 RETRY_ADVICE = "`chaosblink rollback --platform FILE` or the next run tries again"
 
 
 @contextmanager
 def cleaning_up_afterwards(
-    target: Target, streams: BackgroundClients, progress: Callable[[str], None]
+    target: Target, background: BackgroundClients, progress: Callable[[str], None]
 ) -> Iterator[list[Spec]]:
-    """Yield a list that collects each round's writer specs. On exit, remove the data of these writers and the streams.
+    """Yield a list to which each round adds its writers' spec. On exit, remove their data and the background clients'.
 
     Data that cannot be removed is printed and reported, and counts as residue of the last round's fault. Sessions
     do not count, because they expire.
     """
-    written: list[Spec] = []
+    writer_specs: list[Spec] = []
     within = USUAL_CLEAN_WITHIN_S
     try:
-        # Client libraries raise their own types.
+        # This chore ignores every exception, because client libraries raise their own types.
         with repeating_in_background(
-            partial(_record_policy_deletions, target, streams, written), CHORES_EVERY_S, Exception
+            partial(_record_policy_deletions, target, background, writer_specs), POLICY_CHECK_EVERY_S, Exception
         ):
-            yield written
+            yield writer_specs
     except KeyboardInterrupt:
         within = QUICK_CLEAN_WITHIN_S
         raise
     finally:
-        if streams.spec:  # otherwise no client was ever started
-            _clean_up(target, written, streams.spec, within, progress)
+        if background.spec:  # otherwise no client was ever started
+            _clean_up(target, writer_specs, background.spec, within, progress)
 
 
 def _clean_up(
-    target: Target, of_rounds: list[Spec], of_streams: Spec, within: float, progress: Callable[[str], None]
+    target: Target, writer_specs: list[Spec], background_spec: Spec, within: float, progress: Callable[[str], None]
 ) -> None:
     """Remove an experiment's data and end its sessions. Ctrl-C has to wait for that."""
     with interrupts_ignored():
-        unseen = _unseen_stores(of_rounds)
-        specs = [*of_rounds, of_streams]
-        left = _remove_from_moved_stores(target, specs, unseen)
+        unseen = _unseen_stores(writer_specs)
+        specs = [*writer_specs, background_spec]
+        leftovers = _remove_from_moved_stores(target, specs, unseen)
         if unseen:  # waiting would not help, so try once what the ledger still lists
-            left += remove_data(target, [], within=0)
+            leftovers += remove_data(target, [], within=0)
         else:
-            left += remove_data(target, specs, within)
-        advised = [f"{line}; {RETRY_ADVICE}" for line in left] + _end_sessions(logins_of(of_streams))
-        run = Path(of_streams.folder).parents[1]
+            leftovers += remove_data(target, specs, within)
+        advised = [f"{line}; {RETRY_ADVICE}" for line in leftovers] + _end_sessions(logins_of(background_spec))
+        run = Path(background_spec.folder).parents[1]
         _report_leftovers(run, advised, progress)
-    if left and of_rounds:
-        last_round = Path(of_rounds[-1].folder)
+    if leftovers and writer_specs:
+        last_round = Path(writer_specs[-1].folder)
         if round_facts.exists(last_round):
             residue = round_facts.read(last_round).get("residue", [])
-            round_facts.update(last_round, {"residue": residue + left})
+            round_facts.update(last_round, {"residue": residue + leftovers})
 
 
 def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
@@ -100,14 +97,14 @@ def _end_sessions(logins: Logins) -> list[str]:
     return [f"{line}; end them at the provider, or let them expire" for line in logins.end_remaining()]
 
 
-def _unseen_stores(written: list[Spec]) -> dict[str, UnseenStore]:
+def _unseen_stores(writer_specs: list[Spec]) -> dict[str, UnseenStore]:
     """Return the stores that a maintenance has moved or locked us out of. Waiting for their servers would not help."""
-    return round_facts.read(Path(written[-1].folder)).get("unseen", {}) if written else {}
+    return round_facts.read(Path(writer_specs[-1].folder)).get("unseen", {}) if writer_specs else {}
 
 
-def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[str, UnseenStore]) -> list[str]:
+def _remove_from_moved_stores(target: Target, writer_specs: list[Spec], unseen: dict[str, UnseenStore]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
-    left: dict[str, None] = {}
+    leftovers: dict[str, None] = {}
     new_leaders = unseen_stores.servers_to_read([], unseen)
     for leader in new_leaders:
         servers = components.for_target(target, leader.component)
@@ -116,7 +113,7 @@ def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[
         old_servers_follow = any(roles) and servers.leading not in roles
         notes = (
             note
-            for spec in written
+            for spec in writer_specs
             for note in scratch_ledger.notes_for_clients(target, spec)
             if note.kind == servers.name
         )
@@ -126,22 +123,22 @@ def _remove_from_moved_stores(target: Target, written: list[Spec], unseen: dict[
                 if old_servers_follow:
                     scratch_ledger.delete_note(target, note)
             except Exception as error:  # client libraries raise their own types
-                left[f"{describe_data(note)} on {leader.name} ({one_line(error)})"] = None
-    return list(left)
+                leftovers[f"{describe_data(note)} on {leader.name} ({one_line(error)})"] = None
+    return list(leftovers)
 
 
-def _report_leftovers(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
+def _report_leftovers(run: Path, leftovers: list[str], progress: Callable[[str], None]) -> None:
     """Print the leftovers and overwrite the run's list of them, because each clean-up retries earlier leftovers too."""
-    for line in left:
+    for line in leftovers:
         progress(f"  could not remove {line}")
     (run / LEFT_BEHIND).unlink(missing_ok=True)
-    if left:
-        (run / LEFT_BEHIND).write_text(json.dumps(left, indent=1))
+    if leftovers:
+        (run / LEFT_BEHIND).write_text(json.dumps(leftovers, indent=1))
 
 
-def remove_data(target: Target, written: list[Spec], within: float = QUICK_CLEAN_WITHIN_S) -> list[str]:
+def remove_data(target: Target, writer_specs: list[Spec], within: float = QUICK_CLEAN_WITHIN_S) -> list[str]:
     """Remove the data of these clients and of earlier ones from every store. Return a line for each leftover."""
-    own = [note for spec in written for note in scratch_ledger.notes_for_clients(target, spec)]
+    own = [note for spec in writer_specs for note in scratch_ledger.notes_for_clients(target, spec)]
     return remove_noted_data(target, own + [note for note in notes_on_platform(target) if note not in own], within)
 
 
@@ -152,15 +149,15 @@ def notes_on_platform(target: Target) -> list[ScratchNote]:
 
 def remove_noted_data(target: Target, notes: list[ScratchNote], within: float) -> list[str]:
     """Remove this data, retrying each store for `within` seconds. Return a line with the reason for each leftover."""
-    left: dict[str, None] = {}
+    leftovers: dict[str, None] = {}
     for store in dict.fromkeys(note.store for note in notes):
         due = [note for note in notes if note.store == store]
         retrying = tenacity.Retrying(stop=tenacity.stop_after_delay(within), wait=tenacity.wait_fixed(1), reraise=True)
         try:
             retrying(_clean_store, target, due)
         except Exception as error:  # client libraries raise their own types
-            left |= dict.fromkeys(f"{describe_data(note)} ({one_line(error)})" for note in due)
-    return list(left)
+            leftovers |= dict.fromkeys(f"{describe_data(note)} ({one_line(error)})" for note in due)
+    return list(leftovers)
 
 
 def describe_data(note: ScratchNote) -> str:
@@ -177,18 +174,18 @@ def other_platform_warning(note: ScratchNote) -> str:
     return f"an earlier run may have left {describe_data(note)} ({place}); {advice}"
 
 
-def _clean_store(target: Target, due: list[ScratchNote]) -> None:
+def _clean_store(target: Target, notes_to_do: list[ScratchNote]) -> None:
     """Remove the data of one store, and take each note off the list when it is done."""
-    servers = components.for_target(target, due[0].kind)
+    servers = components.for_target(target, notes_to_do[0].kind)
     leading_role = servers.leading or "active"  # in a store without a leader, every working server is `active`
     leaders = [each for each in servers.instances() if servers.role(each) == leading_role]
     can_write = len(leaders) == 1 or (leaders and servers.all_write)
     if not can_write:
         raise PlatformError(f"{len(leaders)} servers say that they lead")
-    for note in list(due):
+    for note in list(notes_to_do):
         _clean_via_leader(target, note, leaders[0])
         scratch_ledger.delete_note(target, note)
-        due.remove(note)
+        notes_to_do.remove(note)
 
 
 def _clean_via_leader(target: Target, note: ScratchNote, leader: Instance) -> None:
@@ -197,27 +194,9 @@ def _clean_via_leader(target: Target, note: ScratchNote, leader: Instance) -> No
     stores.store_named(spec, note.store).clean(leader)
 
 
-@contextmanager
-def renewing_credentials(target: Target) -> Iterator[None]:
-    """Keep renewing the stores' credentials during the block, so that they are still valid for the clean-up."""
-    need_no_renewal: set[str] = set()
-    target.services()  # reads the accounts once, before two threads use them
-
-    def renew() -> None:
-        spec = workload.client_spec(target, "renewal", target.state, [])
-        for name in set(stores.names_on_platform(spec)) - need_no_renewal:
-            with suppress(Exception):  # the store may be under fault
-                call_again = stores.store_named(spec, name).renew_credentials()
-                if not call_again:
-                    need_no_renewal.add(name)
-
-    with repeating_in_background(renew, CHORES_EVERY_S, Exception):
-        yield
-
-
-def _record_policy_deletions(target: Target, streams: BackgroundClients, written: list[Spec]) -> None:
+def _record_policy_deletions(target: Target, background: BackgroundClients, writer_specs: list[Spec]) -> None:
     """Let each store record what its own policy removes, such as evictions, so that this does not count as loss."""
-    running_clients = (*written[-1:], streams.spec)
+    running_clients = (*writer_specs[-1:], background.spec)
     for spec in running_clients:
         if spec and Path(spec.folder).exists():
             up_to_date = replace(spec, instances=target.instances())

@@ -29,7 +29,7 @@ def test_a_slow_platform_is_asked_less_often(monkeypatch: pytest.MonkeyPatch, ta
             clock.now += 0.25
 
     monkeypatch.setattr(probes, "time", SimpleNamespace(monotonic=lambda: clock.now))
-    for name, stand_in in {"_component": str, "_redundant": redundant, "until": until}.items():
+    for name, stand_in in {"_servers_of": str, "_ask_and_record_redundancy": redundant, "until": until}.items():
         monkeypatch.setattr(probes, name, stand_in)
     probes.becomes_redundant("postgresql")
     assert asked == [0, apart, 2 * apart]

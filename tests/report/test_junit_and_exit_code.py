@@ -30,7 +30,7 @@ from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.report import outcome_words
 from chaosblink.report.overview import summary
-from chaosblink.runs import run
+from chaosblink.runs import run, run_and_report
 from tests.support.verdicts import a_verdict
 
 KILL, OTHER = "redis-master-kill", "vault-leader-kill"
@@ -128,7 +128,7 @@ def ran(tmp_path, monkeypatch, key):
     target = Target()
     vars(target).update(name="x", kind="local", options="", settings={}, facts=dict, hold=nullcontext)
     vars(target).update(cannot=lambda _: "", instances=lambda name: [name])
-    every = run.plugins.load_all
+    every = run_and_report.plugins.load_all
 
     def ran(case, name="run", chosen=KILL, baseline=None, ms=1000, also=()):
         def rounds(_target, folder, its, due, *_):
@@ -155,11 +155,11 @@ def ran(tmp_path, monkeypatch, key):
         def command():
             options = replace(case.options, rounds=1).settled()
             found = [*map(experiment.find, (chosen, *also))]
-            raise SystemExit(run.run_experiments(target, found, options, print, Earlier(baseline)))
+            raise SystemExit(run_and_report.run_experiments(target, found, options, print, Earlier(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
         monkeypatch.setattr(
-            run.plugins, "load_all", lambda group: {"own": suite} if group == "suites" else every(group)
+            run_and_report.plugins, "load_all", lambda group: {"own": suite} if group == "suites" else every(group)
         )
         monkeypatch.setattr(run.run_folder, "reserve_folder", lambda _: tmp_path / name)
         return CliRunner().invoke(command, catch_exceptions=False)

@@ -12,6 +12,7 @@ import pytest
 from chaosblink.history import MACHINE_EVENT, USER_LOCUSTFILE_PATH, Event, append_records
 from chaosblink.runs import background_clients, headroom, service_monitor
 from chaosblink.runs.fault_hold import is_timed_from_fault_end
+from chaosblink.runs.login_handover import LoginHandover
 from tests.support.fake_target import fake_target
 from tests.support.synthetic_history import T0, history
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -27,7 +28,7 @@ class Recording:
         for module in (service_monitor, headroom):
             monkeypatch.setattr(module, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
         self.watch = service_monitor.ServiceMonitor([], folder / "applications.jsonl", self.load)
-        self.watch.expect({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
+        self.watch.add_writers({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
 
     def goes_on(self, *pattern, ms=2) -> list[str]:
         operations = history(pattern, PATH, 100, self.now)
@@ -61,7 +62,7 @@ def test_a_path_whose_operations_hang_is_not_served(recording):
 
 def test_after_a_fault_a_path_must_be_as_quick_as_before(recording):
     recording.goes_on(("ok", 6))
-    recording.watch.hit(recording.now, recording.now)
+    recording.watch.note_fault(recording.now, recording.now)
     assert recording.goes_on(("ok", 2)), "successes from before the fault do not count"
     assert "stayed slow" in recording.goes_on(("ok", 6), ms=90)[0]
     assert recording.goes_on(("ok", 6)) == []
@@ -90,8 +91,8 @@ def unmet(recording, tmp_path):
     """A function that returns what a fault would still wait for."""
     experiment = SimpleNamespace(component="vault", name="vault-leader-kill")
     clients = background_clients.BackgroundClients(fake_target(services=dict), tmp_path, experiment)
-    clients.watch = recording.watch
-    return lambda: clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
+    clients.monitor = recording.watch
+    return lambda: clients.wait_until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
 
 
 def test_a_platform_that_is_unwell_gets_no_fault(recording, unmet):
@@ -140,10 +141,10 @@ def test_a_fault_waits_for_idle_cpu(recording, unmet, tmp_path):
 def test_logins_between_two_experiments_are_kept_for_the_second(tmp_path):
     file, stopped = tmp_path / "history.jsonl", []
     file.write_text("".join(json.dumps({"due": due, "end": due + 5}) + "\n" for due in (80, 98, 120)))
-    interlude = background_clients.LoginHandover()
-    interlude.begin(SimpleNamespace(died=False, stop=lambda: stopped.append(True)), file, since=100)
-    assert [line["due"] for line in interlude.end()] == [98, 120]
-    assert (interlude.end(), stopped) == ([], [True])
+    handover = LoginHandover()
+    handover.take_over(SimpleNamespace(died=False, stop=lambda: stopped.append(True)), file, since_ns=100)
+    assert [line["due"] for line in handover.stop()] == [98, 120]
+    assert (handover.stop(), stopped) == ([], [True])
 
 
 def test_only_a_fault_that_is_held_needs_its_window_after_its_end(tmp_path: Path) -> None:

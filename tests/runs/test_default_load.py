@@ -11,7 +11,8 @@ from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.instances import Service
 from chaosblink.platforms import Target
 from chaosblink.report import conditions
-from chaosblink.runs import default_load, rates, run_rates
+from chaosblink.runs import default_load, rate_choice, run_rates
+from chaosblink.runs.rates_wording import rate_facts, rates_summary
 
 STAND_IN, ZITADEL, NO_ARRIVALS = 0.45, 0.8, 0.0
 
@@ -66,14 +67,14 @@ def machine(monkeypatch):
 def test_the_load_follows_the_machine(machine, cores, slowness, in_pod, needs, pace, load):
     machine(cores, slowness, in_pod)
     found = default_load.choose_rates(Unreachable(needs))
-    assert (found.pace, found.arriving) == (pace, load)
-    assert ("usual 22 requests a second, because this machine has little" in found.summary) == (0 < load < 22)
+    assert (found.pace, found.arrival_rate) == (pace, load)
+    assert ("usual 22 requests a second, because this machine has little" in rates_summary(found)) == (0 < load < 22)
 
 
 @pytest.mark.parametrize(("cores", "load"), [(2, 10), (4, 22)])
 def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
     machine(cores, in_pod=True)
-    assert default_load.choose_rates(Unreachable(), loses_a_node=True).arriving == load
+    assert default_load.choose_rates(Unreachable(), loses_a_node=True).arrival_rate == load
 
 
 @pytest.mark.parametrize(
@@ -83,19 +84,19 @@ def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
 def test_a_costly_password_hash_gets_fewer_logins(machine, cores, cost, interval_ms, load):
     machine(cores)
     found = default_load.choose_rates(Unreachable(cost=cost))
-    assert (found.paths["login"].interval_ms, found.arriving) == (interval_ms, load)
+    assert (found.paths["login"].interval_ms, found.arrival_rate) == (interval_ms, load)
 
 
 def test_servers_elsewhere_get_careful_rates_that_can_still_time_an_outage(machine):
     machine(64)
     found = default_load.choose_rates(Unreachable(NO_ARRIVALS, cost="", local=False, paths=["cart"]))
-    assert ([rate.interval_ms for rate in found.paths.values()], found.users, found.arriving) == ([800, 400], 1, 0)
+    assert ([rate.interval_ms for rate in found.paths.values()], found.users, found.arrival_rate) == ([800, 400], 1, 0)
 
 
 def test_a_stated_pace_gets_the_usual_load_on_any_machine(machine):
     for cores in (0.4, 64):
         machine(cores)
-        assert default_load.choose_rates(Unreachable(settings={"rates": {"pace": 1}})).arriving == 22
+        assert default_load.choose_rates(Unreachable(settings={"rates": {"pace": 1}})).arrival_rate == 22
 
 
 def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
@@ -107,7 +108,7 @@ def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
 
 def stated(chosen):
     """Return the rates as figures.json has them."""
-    return conditions.load(SimpleNamespace(facts_with_shards=[chosen.facts()]))
+    return conditions.load(SimpleNamespace(facts_with_shards=[rate_facts(chosen)]))
 
 
 def with_baseline(baseline, target, load=None):
@@ -122,25 +123,27 @@ def test_a_run_takes_the_rates_of_its_baseline(machine, then, now, deployed, loa
     baseline = run_rates.choose(Unreachable(**deployed), None, print, Options(load=load), False)
     machine(now)
     found = with_baseline(baseline, Unreachable(**deployed))
-    assert (stated(found), found.arriving) == (stated(baseline), baseline.arriving)
-    assert "The rates are those of the baseline" in found.summary
+    assert (stated(found), found.arrival_rate) == (stated(baseline), baseline.arrival_rate)
+    assert "The rates are those of the baseline" in rates_summary(found)
 
 
 def test_the_users_rates_win_over_those_of_the_baseline(machine):
     machine(2)
     baseline = default_load.choose_rates(Unreachable())
-    assert with_baseline(baseline, Unreachable(), load="50").arriving == 50
+    assert with_baseline(baseline, Unreachable(), load="50").arrival_rate == 50
     assert with_baseline(baseline, Unreachable(settings={"rates": {"logins": 1}})).paths["login"].interval_ms == 1000
 
 
 def test_a_baseline_at_a_share_of_the_capacity_gives_that_share(machine, monkeypatch):
     machine(2)
     monkeypatch.setattr(run_rates.capacity, "measure_requests_per_s", lambda *_: 300.0)
-    assert with_baseline(default_load.choose_rates(Unreachable()).under(100, 200), Unreachable()).arriving == 150
+    assert (
+        with_baseline(default_load.choose_rates(Unreachable()).with_load(100, 200), Unreachable()).arrival_rate == 150
+    )
 
 
 def test_rates_that_a_baseline_does_not_state_clearly_are_chosen_anew(machine):
     machine(2)
     own = default_load.choose_rates(Unreachable())
     unclear = {"login": "every 0 ms", "pace": "2 or 4", "Locust users": "many"}
-    assert rates.rates_like_baseline(unclear, own) == replace(own, from_baseline=True)
+    assert rate_choice.rates_like_baseline(unclear, own) == replace(own, from_baseline=True)

@@ -8,12 +8,12 @@ from chaosblink.runs import health_check
 def test_only_a_probe_that_has_not_ended_is_reported(tmp_path, monkeypatch):
     monkeypatch.setenv(ROUND_VARIABLE, str(tmp_path))
     monkeypatch.setattr(controls, "_interrupt_after_sigterm", lambda: None)
-    for pause in ("QUIET_S", "AGAIN_S"):
+    for pause in ("FIRST_REPORT_S", "REPORT_EVERY_S"):
         monkeypatch.setattr(health_check, pause, 0)
     said = []
     waits = health_check._LongWaitReporter(None, tmp_path, said.append)
     for step in ({"type": "action", "name": "kill"}, {"type": "probe", "name": "vault is redundant"}):
         for control in (controls.before_activity_control, controls.after_activity_control):
             control(step)
-            waits.tell()
+            waits.poll()
     assert said == ["waiting until vault is redundant"]

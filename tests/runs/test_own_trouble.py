@@ -31,27 +31,29 @@ FULL = OSError(errno.ENOSPC, "No space left on device")
     ],
 )
 def test_a_recorder_that_dies_is_named(tmp_path: Path, script: str, may_exit: bool, said: str) -> None:
-    lookout = RecorderWatchdog(tmp_path)
-    with lookout.add(ChildProcess("locust", ["sh", "-c", script], tmp_path / "log", may_exit=may_exit), "logins.jsonl"):
-        trouble = until(lookout.look, 10, "it dies")
+    watchdog = RecorderWatchdog(tmp_path)
+    with watchdog.add(
+        ChildProcess("locust", ["sh", "-c", script], tmp_path / "log", may_exit=may_exit), ["logins.jsonl"]
+    ):
+        trouble = until(watchdog.damage, 10, "it dies")
     assert trouble
     assert (trouble["why"][: len(said)], trouble["damaged"]) == (said, ["logins.jsonl"])
 
 
 def test_an_expected_end_is_no_trouble(tmp_path: Path) -> None:
-    lookout = RecorderWatchdog(tmp_path)
-    lookout.add(ChildProcess("toolkit", ["false"], tmp_path / "log", may_exit=True)).wait(10)
-    lookout.add(ChildProcess("writers", ["sleep", "60"], tmp_path / "log")).stop()
-    assert lookout.look() is None
+    watchdog = RecorderWatchdog(tmp_path)
+    watchdog.add(ChildProcess("toolkit", ["false"], tmp_path / "log", may_exit=True), []).wait(10)
+    watchdog.add(ChildProcess("writers", ["sleep", "60"], tmp_path / "log"), []).stop()
+    assert watchdog.damage() is None
 
 
 def test_a_disk_that_was_full_between_two_looks_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lookout, answers = RecorderWatchdog(tmp_path), [True, False]
+    watchdog, answers = RecorderWatchdog(tmp_path), [True, False]
     monkeypatch.setattr(own_trouble, "has_disk_space", lambda _: answers.pop() if answers else True)
-    with lookout.watching_disk():
+    with watchdog.watching_disk():
         until(lambda: not answers, 10, "the disk is tried twice")
     with pytest.raises(RecordingDamaged, match="our own disk was full"):
-        lookout.check()
+        watchdog.raise_if_damaged()
 
 
 def test_a_write_is_tried_again_only_if_the_disk_was_full(tmp_path: Path) -> None:

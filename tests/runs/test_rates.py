@@ -21,8 +21,9 @@ from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs import rates, run_rates, trial_clients
+from chaosblink.runs import rate_choice, rates, run_rates, trial_clients
 from chaosblink.runs.rates import PathCost, Rates
+from chaosblink.runs.rates_wording import rate_facts, rates_summary
 from chaosblink.system.text_files import FileError
 
 USUAL = {"login": PathCost(200, 40), "postgresql/fresh": PathCost(100, None), "redis/fresh": PathCost(25, None)}
@@ -37,12 +38,12 @@ PATHS = [
 
 def factors(chosen: Rates) -> dict[str, float]:
     """Return the paths whose interval differs from the usual one, with the factor."""
-    pairs = zip(PATHS, chosen.applied(PATHS), strict=True)
+    pairs = zip(PATHS, chosen.with_intervals(PATHS), strict=True)
     return {old.path: new.interval_ms / old.interval_ms for old, new in pairs if old != new}
 
 
 def test_a_quiet_machine_keeps_the_usual_rates() -> None:
-    chosen = rates.default_rates(USUAL, QUIET, {})
+    chosen = rate_choice.default_rates(USUAL, QUIET, {})
     assert (factors(chosen), chosen.users, chosen.think_s) == ({}, 2, 1)
 
 
@@ -55,36 +56,38 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
     ],
 )
 def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, why: str) -> None:
-    chosen = rates.default_rates(USUAL, spare_cores, {})
+    chosen = rate_choice.default_rates(USUAL, spare_cores, {})
     assert (factors(chosen), chosen.users) == ({path.path: 2 for path in PATHS}, 1)
-    assert f"We probe less often, {why}." in chosen.summary
+    assert f"We probe less often, {why}." in rates_summary(chosen)
 
 
 def test_a_machine_without_spare_cores_gets_a_quarter_of_the_load() -> None:
-    chosen = rates.default_rates(USUAL, 0.2, {})
+    chosen = rate_choice.default_rates(USUAL, 0.2, {})
     assert {factors(chosen)[path] for path in ("login", "postgresql/fresh", "redis-2/persistent")} == {4}
-    assert "We probe less often, because this machine has little CPU to spare." in chosen.summary
+    assert "We probe less often, because this machine has little CPU to spare." in rates_summary(chosen)
 
 
 def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_outage() -> None:
     paths = [PathSpec("vault/patient", 100, 1000), PathSpec("vault/read", 400, 2000), PathSpec("vault/read", 250, 2000)]
-    assert [path.interval_ms for path in rates.default_rates({}, 0, {}).applied(paths)] == [200, 800, 1000]
+    assert [path.interval_ms for path in rate_choice.default_rates({}, 0, {}).with_intervals(paths)] == [200, 800, 1000]
 
 
 def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
-    chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, QUIET, {})
+    chosen = rate_choice.default_rates(USUAL | {"login": PathCost(200, 1000)}, QUIET, {})
     assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)
     assert (chosen.users, chosen.think_s) == (1, 3.2)
-    assert "hash of 1000 ms (`bcrypt_cost`). An outage of logins under 3.2 s can be missed." in chosen.summary
+    assert "hash of 1000 ms (`bcrypt_cost`). An outage of logins under 3.2 s can be missed." in rates_summary(chosen)
 
 
 def test_the_slowest_pace_can_still_time_the_mail() -> None:
-    paths = rates.default_rates(USUAL, 0, {}).applied(workload.focus_paths("dovecot", 1))
+    paths = rate_choice.default_rates(USUAL, 0, {}).with_intervals(workload.focus_paths("dovecot", 1))
     assert max(each.interval_ms for each in paths) <= 1000
 
 
 def test_the_slowest_logins_never_overlap() -> None:
-    [login] = rates.default_rates({"login": PathCost(200, 5000)}, QUIET, {}).applied([workload.login_path()])
+    [login] = rate_choice.default_rates({"login": PathCost(200, 5000)}, QUIET, {}).with_intervals(
+        [workload.login_path()]
+    )
     assert login.deadline_ms < login.interval_ms == 6400
 
 
@@ -97,7 +100,7 @@ def test_given_rates_win_over_the_usual_ones(tmp_path: Path) -> None:
     )
     assert not parts
     for settings in (parts.content, values):
-        chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, None, settings)
+        chosen = rate_choice.default_rates(USUAL | {"login": PathCost(200, 1000)}, None, settings)
         assert [rate.interval_ms for rate in chosen.paths.values()] == [2000, 50, 50]
         assert (chosen.users, chosen.pace) == (3, 1)
 
@@ -113,15 +116,15 @@ def test_impossible_rates_are_refused(tmp_path: Path, wrong: str) -> None:
 
 
 def test_the_rounds_use_the_rates_in_run_json(tmp_path: Path) -> None:
-    chosen = rates.default_rates(USUAL | {"login": PathCost(200, 1000)}, 0.3, {"rates": {"users": 4}})
-    (tmp_path / "run.json").write_text(json.dumps(chosen.facts()))
+    chosen = rate_choice.default_rates(USUAL | {"login": PathCost(200, 1000)}, 0.3, {"rates": {"users": 4}})
+    (tmp_path / "run.json").write_text(json.dumps(rate_facts(chosen)))
     assert rates.recorded_rates(tmp_path) == chosen
 
 
 def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path) -> None:
-    first = rates.default_rates(USUAL | {"login": PathCost(200, 300)}, QUIET, {})
+    first = rate_choice.default_rates(USUAL | {"login": PathCost(200, 300)}, QUIET, {})
     (tmp_path / "first").mkdir()
-    (tmp_path / "first/run.json").write_text(json.dumps(first.facts()))
+    (tmp_path / "first/run.json").write_text(json.dumps(rate_facts(first)))
     unused: Any = None
     assert run_rates.choose(unused, reruns.second_run_folder(tmp_path / "first"), print, Options(), False) == first
 

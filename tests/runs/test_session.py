@@ -21,7 +21,8 @@ from chaosblink.judgement import attempts, verdicts
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.runs import false_start, run
+from chaosblink.report.overview import summary
+from chaosblink.runs import false_start, run, run_and_report
 
 DUE = attempts.rounds_to_repeat
 CHOSEN = [experiment.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
@@ -90,8 +91,8 @@ def test_a_report_written_during_the_run_is_replaced(
 ) -> None:
     publish(session.folder)
     early = (session.folder / "verdicts.json").read_text()
-    monkeypatch.setattr(run, "open_session", lambda *_: nullcontext(session))
-    run._run_once(session._target, CHOSEN, Options(), session.folder)
+    monkeypatch.setattr(run_and_report, "open_session", lambda *_: nullcontext(session))
+    run_and_report._run_once(session._target, CHOSEN, Options(), session.folder)
     assert rounds.done
     assert (session.folder / "verdicts.json").read_text() != early
 
@@ -331,7 +332,7 @@ def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_pr
     for name in session.experiments:
         session.recording(name)
     publish(session.folder)
-    told = run.summary.read(session.folder)
+    told = summary.read(session.folder)
     assert (told.verdict, told.sentence) == ("INCONCLUSIVE", "the machine was too slow to judge anything")
     assert told.advice == "Next, leave out parts of the platform, end other programs, or use a faster machine."
     assert all(told.advice in (session.folder / name).read_text() for name in ("index.html", "summary.json"))

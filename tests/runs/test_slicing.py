@@ -1,4 +1,4 @@
-"""Streams of a whole experiment are shared out to its rounds; the calm between two faults belongs to both."""
+"""The recordings of a whole experiment are cut into its rounds; the calm between two faults belongs to both."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def shared(tmp_path: Path, spans: list[RoundSpan], operations: list[tuple[int, i
     folders = [tmp_path / f"round-{number}" for number in range(len(spans))]
     for folder in folders:
         folder.mkdir()
-    copy_into_rounds(streams, dict(zip(folders, spans, strict=True)), ended=1000)
+    copy_into_rounds(streams, dict(zip(folders, spans, strict=True)), ended_ns=1000)
     return [logins(folder) for folder in folders]
 
 
@@ -51,7 +51,7 @@ def test_no_round_no_file(tmp_path: Path) -> None:
 def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, monkeypatch):
     stored = ["stock-not-logged-yet"]
     monkeypatch.setattr(
-        "chaosblink.runs.background_clients.read_all_stores", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)]
+        "chaosblink.runs.stock_write_reader.read_all_stores", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)]
     )
     monkeypatch.setattr("chaosblink.clients.stores.names_on_platform", lambda _: [])
     clients = BackgroundClients(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
@@ -62,10 +62,10 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
         stored.append(name)
         append_records(file, [Operation("vault/hvac", "write", name, *[time.monotonic_ns()] * 3, "ok")])
 
-    clients.count_from_here()
+    clients._begin_round()
     for number in (1, 2):
         write(f"stock-in-{number}")
-        clients.recovered(tmp_path / f"round-{number}", injecting=0)
+        clients.end_round(tmp_path / f"round-{number}", injecting_ns=0)
         write(f"stock-after-{number}")
         wanted, (read,) = clients.read_stock_writes()
     own = ["stock-after-1", "stock-in-2", "stock-after-2"]
@@ -81,11 +81,11 @@ def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
         times.append(now := time.monotonic_ns())
         append_records(tmp_path / "history.jsonl", [Operation("login", "login", "", now, now, now, "ok")])
 
-    clients.count_from_here()
+    clients._begin_round()
     for folder in (first, second):
         folder.mkdir()
-        clients.outside_rounds(log_in)
+        clients.run_between_rounds(log_in)
         log_in()
-        clients.recovered(folder, time.monotonic_ns(), normal=False)
-    copy_into_rounds(tmp_path, clients._spans, time.monotonic_ns())
+        clients.end_round(folder, time.monotonic_ns(), service_is_normal=False)
+    copy_into_rounds(tmp_path, clients._spans.by_folder, time.monotonic_ns())
     assert (logins(first), logins(second)) == ([times[1]], [times[3]])

@@ -216,7 +216,7 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     monkeypatch.setattr("blinkchamber.lifecycle.cluster_life.selected_cluster", lambda _: in_cluster and cluster)
     monkeypatch.setattr("blinkchamber.runs.run.running_platform", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr(
-        "chaosblink.runs.run.open_session",
+        "chaosblink.runs.run_and_report.open_session",
         lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, usual_rounds=list)),
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)

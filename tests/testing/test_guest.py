@@ -69,9 +69,9 @@ def test_a_fault_lasts_until_the_block_ends_although_every_client_is_served(monk
     monkeypatch.setattr(fault_hold, "LOOK_EVERY_S", 0)
     waiting_file_for(tmp_path / HOLD).touch()
     held = fault_hold.FaultHold(tmp_path, SimpleNamespace(unserved=lambda *_: []), bound_s=1, slowest_ms=50)
-    held.tend()
+    held.poll()
     assert (tmp_path / for_pytest.UNSERVED).read_text() == "[]"
     assert not (tmp_path / HOLD).exists()
     (tmp_path / for_pytest.RELEASED).touch()
-    held.tend()
+    held.poll()
     assert (tmp_path / HOLD).exists()

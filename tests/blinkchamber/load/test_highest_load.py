@@ -20,7 +20,8 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.clients import build_clients
 from chaosblink.report import highest_load, stated_load
 from chaosblink.report.highest_load import Search, Step
-from chaosblink.runs import capacity, load_search, rates, run
+from chaosblink.runs import capacity, load_search, rate_choice, rates, run_and_report
+from chaosblink.runs.rates_wording import load_in_words
 
 SECOND, CART = 10**9, "http-cart/read"
 COSTS = {"login": rates.PathCost(200, 20), CART: rates.PathCost(200, 5)}
@@ -29,20 +30,20 @@ COSTS = {"login": rates.PathCost(200, 20), CART: rates.PathCost(200, 5)}
 @pytest.mark.parametrize("text", ["", "0", "-5", "nan", "0%", "101%", "5001", "much"])
 def test_an_unusable_load_is_refused_before_the_run(text: str) -> None:
     with pytest.raises(PlatformError, match="--load takes 2 to 5000"):
-        run.check_options(Options(load=text), Earlier())
+        run_and_report.check_options(Options(load=text), Earlier())
 
 
 @pytest.mark.parametrize("options", [Options(), Options(("a", "b")), Options(("a",), load="5")])
 def test_a_search_needs_one_experiment_and_no_load(options: Options) -> None:
     with pytest.raises(PlatformError, match="--find-load"):
-        run.check_options(replace(options, find_load=True), Earlier())
+        run_and_report.check_options(replace(options, find_load=True), Earlier())
 
 
 def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
-    slowest = rates.default_rates(COSTS, 3, {"rates": {"pace": rates.QUARTER_PACE}}).under(100, 400)
-    [cart] = slowest.applied([PathSpec(CART, 200, 5000)])
-    assert (slowest.arriving, cart.interval_ms) == (50, 20)
-    assert slowest.stated == "100 requests a second (25 % of the capacity)"
+    slowest = rate_choice.default_rates(COSTS, 3, {"rates": {"pace": rates.QUARTER_PACE}}).with_load(100, 400)
+    [cart] = slowest.with_intervals([PathSpec(CART, 200, 5000)])
+    assert (slowest.arrival_rate, cart.interval_ms) == (50, 20)
+    assert load_in_words(slowest) == "100 requests a second (25 % of the capacity)"
     brake = Brake(cart)
     brake.timed_out(1)
     assert all(brake.lets_through(60 * SECOND + step * SECOND // 50, 250) for step in range(5))
@@ -51,12 +52,12 @@ def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
 
 def test_a_load_that_cannot_be_sent_as_stated_is_refused() -> None:
     for chosen, why in (
-        (rates.default_rates({}, 3, {}), "needs logins or an application"),
-        (rates.default_rates(COSTS, 3, {"rates": {"users": 5}}), "both set the load"),
-        (rates.default_rates(COSTS, 3, {}), "at most 1000"),
+        (rate_choice.default_rates({}, 3, {}), "needs logins or an application"),
+        (rate_choice.default_rates(COSTS, 3, {"rates": {"users": 5}}), "both set the load"),
+        (rate_choice.default_rates(COSTS, 3, {}), "at most 1000"),
     ):
         with pytest.raises(PlatformError, match=why):
-            chosen.under(4000)
+            chosen.with_load(4000)
 
 
 @pytest.mark.parametrize(("failed", "expected"), [(0, 210), (50, 200)])

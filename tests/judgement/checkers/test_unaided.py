@@ -75,14 +75,14 @@ def test_a_hold_ends(tmp_path, monkeypatch, outcome, server, ends_at_s, unserved
     monkeypatch.setattr(fault_hold.time, "monotonic_ns", lambda: now)
     append_records(tmp_path / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten", "victims": ["db-0"]})])
     clients = service_monitor.ServiceMonitor([], tmp_path / "stock", tmp_path / "load")
-    clients.expect({PATH: {"interval_ms": 100}}, tmp_path / "history.jsonl")
+    clients.add_writers({PATH: {"interval_ms": 100}}, tmp_path / "history.jsonl")
     fault = fault_hold.FaultHold(tmp_path, clients, bound_s=6, slowest_ms=100)
-    assert (fault.tend(), fault.ended) == ([], 0)
+    assert (fault.poll(), fault.released_ns) == ([], None)
     waiting_file_for(tmp_path / HOLD).touch()
-    while not fault.ended:
+    while not fault.released_ns:
         append_records(tmp_path / "history.jsonl", history([(outcome, 1)], PATH, 100, now, server))
         now += SECOND
-        fault.tend()
+        fault.poll()
     answer = json.loads((tmp_path / HOLD).read_text())
     assert answer["until"] == pytest.approx(T0 + ends_at_s * SECOND, abs=SECOND)
     assert bool(answer["unserved"]) == bool(unserved)

@@ -15,7 +15,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import job
 from chaosblink.platforms.kubernetes.described import why_fault_impossible
-from chaosblink.runs import from_file
+from chaosblink.runs import file_listing
 from chaosblink.system import plugins
 from tests.support.described.guide import ROOT, blocks
 from tests.support.described.promises import promised
@@ -144,7 +144,7 @@ def test_a_path_of_the_users_own_has_its_own_bound(tmp_path):
 
 
 def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
-    rows = dict(line.split(maxsplit=1) for line in from_file.experiments_table(written(tmp_path, SHOP)).splitlines())
+    rows = dict(line.split(maxsplit=1) for line in file_listing.experiments_table(written(tmp_path, SHOP)).splitlines())
     assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
     assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
     assert not [name for name in rows if name.startswith(("vault-", "redis-"))]

@@ -21,7 +21,7 @@ from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import logs
 from chaosblink.platforms.file import path_keys, path_service, platform_file
-from chaosblink.runs import preflight
+from chaosblink.runs import application_check
 from tests.support.described.read_back import client_of
 from tests.support.servers.provider import serving
 
@@ -76,7 +76,7 @@ class Shop:
         return durability.check(recorded, 0, stores="http-a", copies={})
 
     def problem(self):
-        return asyncio.run(preflight._user_request_problem(self.spec, self.path, PlaceAdvice()))
+        return asyncio.run(application_check._user_request_problem(self.spec, self.path, PlaceAdvice()))
 
 
 @pytest.fixture

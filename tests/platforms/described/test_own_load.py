@@ -8,7 +8,7 @@ import pytest
 from chaosblink.clients.spec import PathSpec
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.instances import Service
-from chaosblink.runs import locustfiles, preflight
+from chaosblink.runs import application_check, locustfile_trial, locustfiles
 from chaosblink.system.text_files import FileError
 from tests.support.servers.provider import serving
 
@@ -46,7 +46,7 @@ def tried(folder, shop, text):
         (folder / "pod" / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / "pod" / name).write_bytes(content)
     notes = []
-    return locustfiles.trial_problems(folder / "pod" / locustfiles.LOCUSTFILE, 5, notes.append), "\n".join(notes)
+    return locustfile_trial.trial_problems(folder / "pod" / locustfiles.LOCUSTFILE, 5, notes.append), "\n".join(notes)
 
 
 def test_nothing_in_a_locustfile_gets_more_than_two_users(tmp_path, shop):
@@ -116,6 +116,8 @@ def test_a_syntax_error_is_found_without_a_cluster(tmp_path):
 )
 def test_a_path_is_tried_once_and_its_server_is_quoted(shop, path, more, said):
     spec = SimpleNamespace(services={"http-cart": Service(settings={"url": shop.url + path, **more})})
-    line = asyncio.run(preflight._user_request_problem(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice()))
+    line = asyncio.run(
+        application_check._user_request_problem(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice())
+    )
     assert said in line if said else not line
     assert len(shop.seen) == 1

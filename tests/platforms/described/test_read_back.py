@@ -19,7 +19,7 @@ from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.kubernetes import described_rights, file_objects
-from chaosblink.runs import preflight
+from chaosblink.runs import application_check
 from chaosblink.system.text_files import FileError
 from tests.support.described.guide import ROOT
 from tests.support.described.promises import promised
@@ -120,7 +120,7 @@ def test_a_write_without_its_answer_may_be_stored_unless_it_never_connected(tmp_
 
 def test_check_tries_the_read_back_and_shows_no_secret(tmp_path, shop):
     def problem(text, token=TOKEN):
-        return asyncio.run(preflight._user_request_problem(*client_of(tmp_path, text, token), PlaceAdvice()))
+        return asyncio.run(application_check._user_request_problem(*client_of(tmp_path, text, token), PlaceAdvice()))
 
     assert not problem(shop.file)
     assert problem(shop.file.replace("/{id}", "/{id}/typo")).startswith("read_back: it does not find a write")

@@ -11,7 +11,7 @@ import redis
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs import from_file, preflight
+from chaosblink.runs import file_listing, from_file, preflight
 from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -66,9 +66,9 @@ def test_a_store_whose_package_is_missing_gets_the_next_step(tmp_path):
 
 def test_the_list_has_one_line_for_all_that_cannot_run(tmp_path):
     file = written(tmp_path, {"redis": {"endpoint": "127.0.0.1:1"}})
-    first, last = from_file.experiments_table(file, everything=False).splitlines()
+    first, last = file_listing.experiments_table(file, with_reasons=False).splitlines()
     assert first.startswith("redis-failover ")
-    _, *refused, absent = from_file.experiments_table(file).splitlines()
+    _, *refused, absent = file_listing.experiments_table(file).splitlines()
     assert last == f"{len(refused) + int(absent.split()[0])} more cannot be run with this file; add --all to see why"
 
 

@@ -13,7 +13,7 @@ from chaosblink.history import read_events, read_final_reads
 from chaosblink.injection import journal
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
-from chaosblink.runs import from_file
+from chaosblink.runs import file_listing, from_file
 from chaosblink.system.text_files import FileError
 from tests.support.servers import managed_services
 from tests.support.servers.redis_servers import PASSWORD
@@ -124,7 +124,7 @@ def test_the_first_run_shows_the_command_and_does_not_run_it_unasked(tmp_path):
 
 def test_the_list_says_what_a_managed_service_cannot_do(tmp_path):
     file = written(tmp_path, {"redis": UNUSED})
-    rows = dict(line.split(maxsplit=1) for line in from_file.experiments_table(file).splitlines())
+    rows = dict(line.split(maxsplit=1) for line in file_listing.experiments_table(file).splitlines())
     assert "(default) (not checked: the other servers' data" in rows["redis-failover"]
     for name in ("redis-master-kill", "redis-master-isolate", "redis-switchover", "storm"):
         assert "allows only its failover" in rows[name]

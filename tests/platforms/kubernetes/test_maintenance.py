@@ -33,7 +33,7 @@ def timeline(api, tmp_path, monkeypatch):
     assert api
     monkeypatch.setenv(ROUND_VARIABLE, str(tmp_path))
     monkeypatch.setattr(mailbox, "IN_POD", tmp_path / "pod")
-    monkeypatch.setattr(steps, "mailbox", SimpleNamespace(**vars(mailbox) | {"of_run": lambda: mailbox.IN_POD}))
+    monkeypatch.setattr(steps, "mailbox", SimpleNamespace(**vars(mailbox) | {"current_folder": lambda: mailbox.IN_POD}))
     monkeypatch.setattr(steps, "_version", lambda *_: "1")
     monkeypatch.setattr(steps.probes, "becomes_redundant", lambda *_: 0)
     return tmp_path / "timeline.jsonl"

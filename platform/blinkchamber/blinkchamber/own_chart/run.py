@@ -35,7 +35,7 @@ from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import print_table
 from chaosblink.recording.rule_results import OFF
 from chaosblink.runs import locustfiles, run_folder
-from chaosblink.runs.run import check_options
+from chaosblink.runs.run_and_report import check_options
 from chaosblink.system import subject
 from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.state import write_private

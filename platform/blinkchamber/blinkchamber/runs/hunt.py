@@ -25,13 +25,14 @@ from chaosblink.experiments.options import Options
 from chaosblink.history import STAGE_ELAPSED
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, STAGE_TIMEOUT_S
 from chaosblink.judgement.checkers.server_copies import LEADER_ROLES
+from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import EXIT_BROKEN, open_session
+from chaosblink.runs.run import open_session
 
 Progress = Callable[[str], None]
 MAX_RANDOM_DELAY_S = 0.5

@@ -24,7 +24,8 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import Progress, check_options, finish_downloaded_run, run_experiments
+from chaosblink.runs.run import Progress
+from chaosblink.runs.run_and_report import check_options, finish_downloaded_run, run_experiments
 from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.terminal import is_verbose
 

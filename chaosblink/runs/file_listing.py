@@ -1,0 +1,52 @@
+"""Lists the experiments for `chaosblink run --list --platform FILE`.
+
+A platform file describes the user's servers, and `parts` are its entries, one for each component.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from chaosblink.components.other_servers import SERVERS_KEY
+from chaosblink.experiments import for_platform, resolver
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments.file_choice import usable_entries
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.hosts.target import HostsTarget
+
+
+def experiments_table(file: Path, with_reasons: bool = True) -> str:
+    """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
+
+    This is `run --list`. Without `with_reasons`, one line counts all that cannot be run. With it, each gets its reason,
+    and one line counts only the experiments for components that the file lacks.
+    """
+    parts = platform_file.read(file)
+    target = None if parts.in_cluster else HostsTarget.of(file, usable_entries(parts))
+    offered = resolver.all_listed(parts, target, complain=lambda _: None)
+    refused = offered.refusals
+    described_components = (*parts, SERVERS_KEY)
+    absent_component = {
+        each.name: each.component for each in offered.experiments if each.component not in described_components
+    }
+    rows = {each.name: " ".join([each.title, *_listing_notes(each, parts)]) for each in offered.possible}
+    if with_reasons:
+        rows |= {name: why for name, why in refused.items() if name not in absent_component}
+    width = max(map(len, rows), default=0)
+    lines = [f"{name:{width}}  {text}" for name, text in rows.items()]
+    if refused and not with_reasons:
+        lines.append(f"{len(refused)} more cannot be run with this file; add --all to see why")
+    elif left_out := [absent_component[name] for name in refused if name in absent_component]:
+        kinds = ", ".join(sorted(set(filter(None, left_out))))
+        lines.append(f"{len(left_out)} more are for components that the platform file lacks: {kinds}")
+    return "\n".join(lines)
+
+
+def _listing_notes(experiment: Experiment, parts: Parts) -> list[str]:
+    notes = ["(default)"] if DEFAULT_TAG in experiment.tags else []
+    if parts.in_cluster:
+        from chaosblink.runs import from_job  # a cluster's client is slow to import
+
+        notes += from_job.needed_rights_notes(experiment)
+    return [*notes, f"(not checked: {for_platform.UNCHECKED_IF_MANAGED})"] if parts.managed else notes

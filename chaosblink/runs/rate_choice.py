@@ -1,0 +1,128 @@
+"""Computes a run's request rates: from the machine's spare cores, or like those of an earlier run, the baseline.
+
+A path is one kind of probing client, such as `login`, with a usual interval between its operations. The pace (1, 2 or
+4) stretches all intervals on a machine with few spare cores. Whatever the platform's settings state (`Rates.given`)
+is never changed. `default_load` and `run_rates` are the callers.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from chaosblink.clients.locust import DEFAULT_USERS
+from chaosblink.history import client_kind_of
+from chaosblink.runs.rates import (
+    FULL_PACE,
+    HALF_PACE,
+    LOGIN_PATH,
+    MAX_LOAD,
+    QUARTER_PACE,
+    RATES_KEY,
+    THINK_S,
+    PathCost,
+    PathRate,
+    Rates,
+    interval_factor,
+)
+
+BUSY_SHARE = 1 / 3
+"""A path may have an operation open for this share of the time. It then takes at most a third of one core."""
+MAX_INTERVAL_FACTOR = 32
+"""The largest factor on an interval. Logins are then further apart than their deadline, so they never overlap."""
+ROUND_CORES = 1.0
+"""The cores of the reference machine that a round at full pace needs beyond the idle platform."""
+SPARE_CORES_BY_PACE = {FULL_PACE: 2 * ROUND_CORES, HALF_PACE: 0.8 * ROUND_CORES, QUARTER_PACE: 0.0}
+"""The spare cores from which a pace is worth trying. They leave room for cores that become half as fast."""
+_LOCUST_FIGURE = "Locust users"
+"""The name of Locust's load among the rates in figures.json."""
+_NUMBER = r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"
+"""Matches a rate in a baseline's report, such as `200` or `12.5`."""
+
+
+def default_rates(costs: Mapping[str, PathCost], spare_cores: float | None, settings: Mapping[str, Any]) -> Rates:
+    """Return rates that the platform carries easily, except where its settings state them.
+
+    Without `spare_cores`, the servers' machines could not be measured, so the pace is the careful one.
+    """
+    given = {name: float(value) for name, value in (settings.get(RATES_KEY) or {}).items()}
+    fitting_pace = HALF_PACE if spare_cores is None else pace_for(spare_cores)
+    return _rates_at_pace(costs, int(given.get("pace", fitting_pace)), spare_cores, given)
+
+
+def pace_for(spare_cores: float) -> int:
+    """Return the quickest pace that these cores of the reference machine carry easily."""
+    return next(pace for pace, needed in SPARE_CORES_BY_PACE.items() if spare_cores >= needed)
+
+
+def _rates_at_pace(
+    costs: Mapping[str, PathCost], pace: int, spare_cores: float | None, given: dict[str, float]
+) -> Rates:
+    """Return the rates at a pace. If logins are rarer than usual, Locust gets only one user."""
+    paths = {}
+    for path, cost in costs.items():
+        per_second = given.get(_settings_key(path))
+        interval_ms = round(1000 / per_second, 1) if per_second else _affordable_interval_ms(cost, pace)
+        paths[path] = PathRate(cost.usual_ms, cost.cost_ms, interval_ms)
+    login = paths.get(LOGIN_PATH)
+    is_slowed = login.interval_ms > login.usual_ms if login else pace != FULL_PACE
+    users = int(given.get("users", 1 if is_slowed else DEFAULT_USERS))
+    return Rates(pace=pace, users=users, think_s=_think_s(paths), paths=paths, spare_cores=spare_cores, given=given)
+
+
+def _affordable_interval_ms(cost: PathCost, pace: int) -> float:
+    """Double the interval until the path is idle for most of it."""
+    factor = interval_factor(cost.usual_ms, pace)
+    while factor < MAX_INTERVAL_FACTOR and (cost.cost_ms or 0) > BUSY_SHARE * cost.usual_ms * factor:
+        factor *= 2
+    return float(cost.usual_ms * factor)
+
+
+def _think_s(paths: Mapping[str, PathRate]) -> float:
+    return max(THINK_S, paths[LOGIN_PATH].interval_ms / 1000) if LOGIN_PATH in paths else THINK_S
+
+
+def _settings_key(path: str) -> str:
+    """Return the key of `rates` that sets a path's rate."""
+    if path == LOGIN_PATH:
+        return "logins"
+    return "connections" if client_kind_of(path) == "fresh" else "requests"
+
+
+def rates_like_baseline(baseline: Mapping[str, str], ours: Rates) -> Rates:
+    """Return `ours` with the rates of a baseline run, so that the two can be compared. The user's own settings stay.
+
+    `baseline` has each rate in the words of its report, such as `every 200 ms`.
+    """
+
+    def number_in(name: str, pattern: str, default: float) -> float:
+        match = re.fullmatch(pattern, baseline.get(name, ""))
+        return float(match[1]) if match else default
+
+    paths = dict(ours.paths)
+    for path, rate in ours.paths.items():
+        if _settings_key(path) not in ours.given:
+            paths[path] = replace(rate, interval_ms=number_in(path, f"every {_NUMBER} ms", rate.interval_ms))
+    pace = int(ours.given.get("pace", number_in("pace", "([124])", ours.pace)))
+    rates = replace(ours, paths=paths, pace=pace, think_s=_think_s(paths), from_baseline=True)
+
+    # In the baseline, Locust had either a number of users, or people who arrived at a rate.
+    if "users" in ours.given:
+        return rates
+    if users := number_in(_LOCUST_FIGURE, _NUMBER, 0):
+        return replace(rates, users=int(users), people=0.0)
+    load = min(number_in(_LOCUST_FIGURE, f"arriving with {_NUMBER} requests a second", 0), MAX_LOAD)
+    if not load:
+        return rates
+    if ours.people:
+        return replace(rates, people=load)
+    can_take_a_load = ours.load_sharing_paths and "requests" not in ours.given
+    return rates.with_load(load) if can_take_a_load else rates
+
+
+def baseline_load_share(baseline: Mapping[str, str]) -> str | None:
+    """Return a baseline's `--load` if that was a share of the capacity."""
+    match = re.fullmatch(r"arriving with about ([1-9][0-9]?|100) % of the capacity", baseline.get(_LOCUST_FIGURE, ""))
+    return f"{match[1]}%" if match else None

@@ -1,0 +1,99 @@
+"""Waits after a round's fault until every client is served as it was before, for `round_steps`.
+
+A missed recovery raises no error here. It is recorded, and judged later from the round's files. Every wait ends early
+if the watchdog finds that one of our own processes has died, or that our disk is full.
+"""
+
+from __future__ import annotations
+
+import time
+
+from chaosblink.history import read_events
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.relapses import MAX_EXTRA_WATCH_S
+from chaosblink.maintenance import unseen_stores
+from chaosblink.recording.files import TIMELINE
+from chaosblink.runs.fault_hold import is_timed_from_fault_end
+from chaosblink.runs.round_context import RoundContext
+from chaosblink.runs.round_toolkit import FaultTimes
+from chaosblink.runs.service_monitor import wait_until_no_troubles
+from chaosblink.waiting import Timeout, until
+
+
+def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns: int | None) -> None:
+    """Wait for normal service, and end the round's recording.
+
+    `undo_allowed_ns` is when we let the toolkit undo the fault; None if the fault ended without asking us.
+    """
+    monitor = context.background.monitor
+    within = context.settle_timeout_s
+    if is_timed_from_fault_end(context.run, context.experiment.name):
+        recovery_from_ns = time.monotonic_ns()
+    else:
+        recovery_from_ns = undo_allowed_ns or fault.took_effect_ns
+    monitor.note_fault(fault.requested_ns, recovery_from_ns)
+    if context.is_maintenance and (troubles := monitor.troubles()):
+        context.progress(f"  waiting up to {within:g} s for normal service: {join_names(troubles)}")
+
+    troubles = _wait_for_normal_service(context)
+    if not troubles:
+        has_waited = _wait_out_relapses(context)
+        if has_waited:
+            troubles = _wait_for_normal_service(context)
+    if troubles:
+        context.note_and_print(f"service was not normal again within {within:g} s: {join_names(troubles)}")
+        context.record_server_states(under_fault=False)
+
+    monitor.remove_writers([path.path for path in context.clients.timed])
+    context.background.end_round(context.folder, fault.requested_ns, service_is_normal=not troubles)
+    context.facts["normal_again"] = not troubles
+
+
+def _wait_for_normal_service(context: RoundContext) -> list[str]:
+    """Wait for normal service, and return what is still wrong with the clients when the time is up."""
+
+    def troubles() -> list[str]:
+        return [] if context.watchdog.damage() else context.background.monitor.troubles()
+
+    remaining = wait_until_no_troubles(troubles, context.settle_timeout_s)
+    context.watchdog.raise_if_damaged()
+    return remaining
+
+
+def _wait_out_relapses(context: RoundContext) -> bool:
+    """Keep recording while rare failures may still be coming. Return whether there was a reason to."""
+    monitor = context.background.monitor
+    fault_events = [event for event in read_events(context.folder / TIMELINE) if event.kind == "fault"]
+    # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
+    last_change_ns = max(event.at for event in fault_events if event.data["event"] in ("bitten", "reverted"))
+    all_recovered_ns = monitor.calm_since(last_change_ns)
+    reasons = monitor.reasons_to_expect_relapse(all_recovered_ns)
+    if not reasons:
+        return False
+
+    def can_stop() -> bool:
+        return bool(context.watchdog.damage()) or not monitor.reasons_to_expect_relapse(all_recovered_ns)
+
+    context.progress(f"  watching for up to {MAX_EXTRA_WATCH_S:g} s more: {join_names(reasons)}")
+    try:
+        until(can_stop, MAX_EXTRA_WATCH_S, "rare failures have ceased", every=2)
+    except Timeout:
+        context.facts["in_doubt_since"] = all_recovered_ns
+    return True
+
+
+def note_unseen_stores(context: RoundContext) -> None:
+    """After the user's maintenance, note the stores that have moved or locked us out, so that nothing awaits them."""
+    if not context.is_maintenance:
+        return
+    before = context.facts.get("unseen", {})
+    # A new look may time out, so a store that had moved stays on the list.
+    moved = {name: store for name, store in before.items() if "moved_to" in store}
+    unseen = moved | unseen_stores.find_unseen_stores(context.target)
+    for name, store in unseen.items():
+        if store != before.get(name):
+            context.progress(f"warning: {store['why']}")
+            context.add_event("redundant", component=name, redundant=False, why=store["why"])
+    context.facts["unseen"] = unseen
+    locked_out_of = [name for name, store in unseen.items() if "errors" in store]
+    context.background.monitor.ignore_components(locked_out_of)

@@ -1,0 +1,70 @@
+"""Collects what is needed to find lost writes of the stock clients: their writes in one round, and the final reads.
+
+Stock clients are ordinary client libraries with their own pools and retries. They write throughout all rounds of an
+experiment, so the servers also hold their writes of earlier rounds. We leave those out, or each round's recording would
+be larger than the last. As in Jepsen, a final read lists the writes that one server holds after the recovery.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink.clients import stores
+from chaosblink.clients.final_reads import read_all_stores
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components import SERVER_CLASSES
+from chaosblink.history import FinalRead, Operation, Tail
+from chaosblink.platforms import Instance, Target
+from chaosblink.recording.stock_writes import writes_to_verify
+
+
+class StockWriteReader:
+    """Follows the stock clients' history through one experiment. Call `read` once after each round."""
+
+    def __init__(self, target: Target, history: Path) -> None:
+        self._target = target
+        self._history = Tail(history, from_start=True)
+        self._writes_of_round: list[Operation] = []
+        self._ids_of_earlier_rounds: set[str] = set()
+
+    def read(
+        self, spec: Spec, round_began_ns: int, writers_reads: Iterable[FinalRead], servers: list[Instance] | None
+    ) -> tuple[list[Operation], list[FinalRead]]:
+        """Return the round's writes that a final read can be expected to find, and the final read of each server.
+
+        `writers_reads` are the final reads that were just made for our own writers. A follower that failed there is not
+        waited for again. `servers` default to all of the platform.
+        """
+        all_stores = [stores.store_named(spec, name) for name in stores.names_on_platform(spec)]
+        readable = [store for store in all_stores if store.finds_stock_writes]
+        paths = [PathSpec(f"{store.name}/applications", interval_ms=0, deadline_ms=0) for store in readable]
+        skipped = _unreadable_followers(writers_reads)
+        servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in skipped]
+        reads_began_ns = time.monotonic_ns()
+        reads = read_all_stores(replace(spec, paths=paths, instances=servers))
+        self._catch_up_with_history(round_began_ns)
+        reads = [replace(read, at=reads_began_ns, ids=self._without_earlier_rounds(read.ids)) for read in reads]
+        return writes_to_verify(self._writes_of_round, reads), reads
+
+    def _catch_up_with_history(self, round_began_ns: int) -> None:
+        writes = [*self._writes_of_round, *(Operation(**line) for line in self._history.new_lines())]
+        self._ids_of_earlier_rounds.update(op.id for op in writes if op.start < round_began_ns)
+        self._writes_of_round = [op for op in writes if op.start >= round_began_ns]
+
+    def _without_earlier_rounds(self, ids: list[str]) -> list[str]:
+        return [each for each in ids if each not in self._ids_of_earlier_rounds]
+
+
+def _unreadable_followers(reads: Iterable[FinalRead]) -> set[tuple[str, str]]:
+    """Return the component and the name of each follower whose read is incomplete."""
+    # A store with several replica sets is named `COMPONENT-2`.
+    roles = {(read.store.partition("-")[0], read.instance): read.role for read in reads if not read.complete}
+    followers = set()
+    for (component, name), role in roles.items():
+        leading_role = SERVER_CLASSES[component].leading if role and component in SERVER_CLASSES else None
+        if leading_role and role != leading_role:
+            followers.add((component, name))
+    return followers
