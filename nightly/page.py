@@ -12,9 +12,9 @@ from pathlib import Path
 
 from blinkchamber.promised import on_stand_in
 from chaosblink.recording.files import RUN, SUMMARY, SUMMARY_MARKDOWN, read_object
+from chaosblink.report.markdown import escape_markdown
 from chaosblink.report.page import write_page
-from chaosblink.report.terminal import plain
-from chaosblink.report.wording import SYMBOLS, counted
+from chaosblink.report.wording import VERDICT_SYMBOLS, counted
 from chaosblink.system import text_files
 from nightly import nights, rules
 from nightly.nights import Night
@@ -185,22 +185,22 @@ def _about(night: Night, results: dict[str, Result]) -> Iterator[str]:
 
 
 def _markdown(summary: Summary, tables: dict[str, list[_Row]], limits: dict[str, list[str]]) -> Iterator[str]:
-    yield f"## {summary.result}\n\n{plain(summary.about)}"
+    yield f"## {summary.result}\n\n{escape_markdown(summary.about)}"
     for each in summary.answers:
-        yield f"\n### {each.question} {plain(each.answer)}\n"
-        yield from (f"**{plain(line)}**\n" for line in each.tested)
+        yield f"\n### {each.question} {escape_markdown(each.answer)}\n"
+        yield from (f"**{escape_markdown(line)}**\n" for line in each.tested)
         for name, result in each.parts.items():
             yield f"- **{name}: {result.word}** ({took(result.seconds)})"
-            yield from (f"  - {plain(line)}" for line in details(result))
+            yield from (f"  - {escape_markdown(line)}" for line in details(result))
     for name, rows in tables.items():
         yield f"\n### {PARTS[name].title}\n\n| Fault | Rounds | {' | '.join(_COLUMNS)} |\n|---|---|---|---|---|"
         for row in rows:
-            yield f"| {plain(row.title)} | {row.rounds} | {' | '.join(_cell(*each) for each in row.cells)} |"
+            yield f"| {escape_markdown(row.title)} | {row.rounds} | {' | '.join(_cell(*each) for each in row.cells)} |"
     for heading, lines in limits.items():
         yield f"\n### {heading}\n"
-        yield from (f"- {plain(line)}" for line in lines)
+        yield from (f"- {escape_markdown(line)}" for line in lines)
 
 
 def _cell(cell: GateFigure, before: list[str]) -> str:
     notes = [cell.limit, *cell.remarks, f"before: {' · '.join(before)}" if before else ""]
-    return plain(f"{SYMBOLS[cell.verdict]} {'; '.join(filter(None, [cell.measured, *notes]))}")
+    return escape_markdown(f"{VERDICT_SYMBOLS[cell.verdict]} {'; '.join(filter(None, [cell.measured, *notes]))}")

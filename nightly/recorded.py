@@ -15,15 +15,16 @@ from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.verdicts import verdicts_of
-from chaosblink.publish import signing
+from chaosblink.publish.signed_scope import scope_of_verdicts, with_recorded_facts
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import run_facts
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.snapshot import GENERATED_VALUES
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL
 from chaosblink.report import conditions
+from chaosblink.report.json_text import flatten_json
 from chaosblink.report.overview import summary
-from chaosblink.report.overview.view import cell
+from chaosblink.report.overview.fault_view import figure_and_small_print
 from chaosblink.system.redaction import SECRET_ARGUMENT
 from nightly import rules
 from nightly.nights import Night
@@ -72,9 +73,12 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
     faults = {
         each.experiment: GateFault(
             each.title,
-            [GateFigure(*cell(one), one.verdict, one.remarks) for one in (each.writes, each.logins, each.data)],
+            [
+                GateFigure(*figure_and_small_print(one), one.verdict, one.remarks)
+                for one in (each.writes, each.logins, each.data)
+            ],
         )
-        for each in (summary.read(report).faults if part.is_gate else ())
+        for each in (summary.read_summary(report).faults if part.is_gate else ())
     }
     stand_ins = dict(conditions.stand_ins(run))
     recorded = Recorded(
@@ -88,17 +92,17 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
 def tested_in(run: Path) -> str:
     """Return the words beside a run's verdict on what it tested; empty if it has none or cannot be read."""
     try:
-        return conditions.tested(run_facts.read(run))
+        return conditions.tested_phrase(run_facts.read(run))
     except PlatformError:
         return ""
 
 
 def _scope(run: Run) -> Scope:
-    signed = signing.completed(signing.scope_of(verdicts_of(run.folder, [])), run.folder)
+    signed = with_recorded_facts(scope_of_verdicts(verdicts_of(run.folder, [])), run.folder)
     return Scope(
         commit=str(run.facts.get("commit")),
         subject=signed.subject,
-        values=dict(conditions.pairs(run.facts.get("values"))),
+        values=dict(flatten_json(run.facts.get("values"))),
         rounds=signed.rounds,
         load=snapshot_of(run.folder).offered or 0,
         strict=all(each.get("options", {}).get("strict") for each in run.facts_with_shards),
@@ -109,8 +113,8 @@ def _scope(run: Run) -> Scope:
 def _asked(night: Night, part: Experiments, run: Run) -> Scope:
     """Return the night's demands. Only a gate needs every experiment, and kind adapts the chart's defaults."""
     size, tested = night.size, night.plan.tested
-    chosen = {name: value for each in night.overrides for name, value in conditions.pairs(json.loads(each))}
-    every = dict(conditions.pairs(load_values(night.overrides)))
+    chosen = {name: value for each in night.overrides for name, value in flatten_json(json.loads(each))}
+    every = dict(flatten_json(load_values(night.overrides)))
     values = {name: value for name, value in every.items() if name in chosen or not part.on_kind}
     impossible = {} if part.is_gate else run.plan.get("not_run") or {}
     rounds = size.rounds if part.is_gate else part.rounds
@@ -128,7 +132,7 @@ def _asked(night: Night, part: Experiments, run: Run) -> Scope:
 
 
 def _changed_values(actual: Scope) -> Iterator[str]:
-    defaults = dict(conditions.pairs(load_values()))
+    defaults = dict(flatten_json(load_values()))
     for name, value in actual.values.items():
         if value != defaults.get(name) and name not in GENERATED_VALUES:
             yield f"{name}=..." if SECRET_ARGUMENT.search(f"{name}={value}") else f"{name}={value}"

@@ -16,13 +16,13 @@ from pathlib import Path
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.publish.night import evidence_of
-from chaosblink.publish.older_outages import measured_like
+from chaosblink.publish.night import evidence_digests
+from chaosblink.publish.older_outages import with_baseline_outage_rule
 from chaosblink.recording.files import HIGHEST_LOAD, PAGE, RUN, SUMMARY
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, Verdict
 from chaosblink.report import comparison_answer, comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
-from chaosblink.report.wording import WORDS, sentence
+from chaosblink.report.wording import VERDICT_WORDS, promise_sentence
 from chaosblink.signoff import comparison, figure_change, gate
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly import baselines, nights, recorded, rules, steps
@@ -76,7 +76,7 @@ def reopen(night: Night, parts: list[Part]) -> None:
     """Let the parts be judged again that did not pass, as on a full disk, or whose files have changed."""
     for part in parts:
         ended, home = stored(night, part.name), night.folder / part.name
-        needs_judging = ended and (ended.word != PASSED or ended.evidence not in ({}, evidence_of(home)))
+        needs_judging = ended and (ended.word != PASSED or ended.evidence not in ({}, evidence_digests(home)))
         if needs_judging and not is_signed(home / REPORT):
             (home / nights.RESULT).unlink()
 
@@ -116,7 +116,7 @@ def concluded(night: Night, part: Part) -> Result:
     except PlatformError as error:
         result.add(Criterion.COMPARABLE, f"It was not compared: {error}")
     result.seconds += round(time.monotonic() - began, 1)
-    result.evidence = evidence_of(night.folder / part.name)
+    result.evidence = evidence_digests(night.folder / part.name)
     if all(ends.values()):
         nights.write(night.folder / part.name / nights.RESULT, result)
     return result
@@ -177,7 +177,7 @@ def _failing(outcome: Outcome) -> list[Verdict]:
 
 
 def _worded(row: Verdict) -> str:
-    return f"{row.experiment or 'the run'}: “{sentence(row)}” ({WORDS[row.verdict]}): {row.why}"
+    return f"{row.experiment or 'the run'}: “{promise_sentence(row)}” ({VERDICT_WORDS[row.verdict]}): {row.why}"
 
 
 def _add_failures(result: Result, outcome: Outcome) -> None:
@@ -200,18 +200,18 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
         for run in _runs(home):
             _add_failures(result, decide(run))
         raise PlatformError(steps.error_in(log) or f"its runs could not be combined (exit code {code})")
-    first_page = summary.read(report)
+    first_page = summary.read_summary(report)
     result.links = {REPORT: f"{part.name}/{REPORT}/{PAGE}"} | result.links
     result.said += filter(None, [f"{first_page.verdict}: {first_page.sentence}", first_page.comparison])
     result.not_run += [
         f"{'; '.join(what)}: {why}" for why, what in (first_page.not_run | first_page.skipped_tests).items()
     ]
-    result.known = [f"{name}: {why}" for name, why in outcome_words.excuses(outcome).items()]
+    result.known = [f"{name}: {why}" for name, why in outcome_words.excuses_by_promise(outcome).items()]
     result.recorded, unmet = recorded.read(night, part, report)
     for rule, why in unmet.items():
         result.add(rule, why)
     _add_failures(result, outcome)
-    result.said += outcome_words.warnings(outcome)
+    result.said += outcome_words.outcome_warnings(outcome)
     if f"/{Criterion.NOTHING_IS_WORSE}" in outcome.failing:
         result.said.append(f"If that is deliberate, replace the baseline in reports/{baselines.fixed(part.name).name}.")
     if part.has_conformance(night.size):
@@ -237,9 +237,9 @@ def _is_timed(night: Night, part: Experiments) -> bool:
     return part.is_gate and not night.size.is_short
 
 
-def _search(night: Night, part: Part) -> highest_load.Search | None:
+def _search(night: Night, part: Part) -> highest_load.LoadSearch | None:
     file = next((night.folder / part.name).glob(f"step-*/*/{HIGHEST_LOAD}"), None)
-    return highest_load.read(file.parent) if file else None
+    return highest_load.read_search(file.parent) if file else None
 
 
 def _compare(night: Night, part: Part, result: Result) -> None:
@@ -252,7 +252,7 @@ def _compare(night: Night, part: Part, result: Result) -> None:
         _compare_figures(night, last, part, result)
     elif (before := _search(last, part)) and (now := _search(night, part)):
         try:
-            result.changes, _ = highest_load.compared(before, now)
+            result.changes, _ = highest_load.compare_searches(before, now)
         except PlatformError as error:  # a search is only reported
             result.changes = [f"The figures were not compared: {error}"]
     result.compared_with = last.folder.name
@@ -263,7 +263,7 @@ def _compare(night: Night, part: Part, result: Result) -> None:
 def _compare_figures(night: Night, last: Night, part: Experiments, result: Result) -> None:
     old, new = (baselines.figures(each, part.name) for each in (last, night))
     report = night.folder / part.name / REPORT
-    new, known = measured_like(old, new, report), decide(report).let_pass
+    new, known = with_baseline_outage_rule(old, new, report), decide(report).let_pass
     compared = gate.compare_strictly(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
     if worse := [each.key for each in compared.of(figure_change.WORSE)]:
@@ -280,10 +280,10 @@ def _compare_figures(night: Night, last: Night, part: Experiments, result: Resul
 def _changes(compared: comparison.Comparison) -> list[str]:
     """Return the comparison's answer, the figures that changed, and the differences in versions and configuration."""
     # `gate.compared` has already marked every gap that this part may not have.
-    answer = comparison_answer.answer(compared, partial=True, few_rounds=True)
+    answer = comparison_answer.answer_comparison(compared, partial=True, few_rounds=True)
     return [
         answer.line,
         *comparison_view.summary_lines(compared, most=None),
-        *comparison_view.notes(compared),
+        *comparison_view.explanatory_notes(compared),
         *(f"{name} changed from “{old}” to “{new}”" for name, old, new in compared.differences()),
     ]

@@ -58,9 +58,9 @@ class _ClearsOutput(click.Command):
 
 def _remove_results(folder: Path | str | None) -> None:
     if folder:
-        from chaosblink.report.clusters import withdraw
+        from chaosblink.report.clusters import remove_earlier_answer
 
-        withdraw(Path(folder))
+        remove_earlier_answer(Path(folder))
 
 
 def _single_option(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
@@ -127,7 +127,7 @@ def conformance(
         raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS, or a chart with --chart")
     if reads_files and (platforms or addresses):
         raise PlatformError("ask about running servers and about a chart or manifests in separate commands")
-    from chaosblink.report.clusters import METRICS, Clusters
+    from chaosblink.report.clusters import METRICS_FILE, ClusterReports
 
     folder = output or _default_reports_folder(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     if why := why_unwritable(folder.absolute()):
@@ -136,9 +136,10 @@ def conformance(
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
     read = [each for source in sources for each in read_clusters(name, source)]
-    clusters = Clusters(read or [_read_chart_or_manifests(**chart_options)])
+    clusters = ClusterReports(read or [_read_chart_or_manifests(**chart_options)])
     if len(clusters.every) == 1 and clusters.worst.error:
-        if (folder / METRICS).exists():  # a monitoring job has written metrics here before, which must show the error
+        # A monitoring job has written metrics here before, which must show the error.
+        if (folder / METRICS_FILE).exists():
             clusters.write(folder)
         raise PlatformError(clusters.worst.error)
     click.echo(clusters.text())

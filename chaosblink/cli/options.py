@@ -170,7 +170,7 @@ def _write_result(context: click.Context, _option: click.Parameter, file: Path |
         from chaosblink.runs import for_pytest, run_folder
 
         for_pytest.stop_when_pytest_dies()  # if a pytest has started us, stop when it dies
-        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.RESULT_FOLDER_KEY))
+        result.write_result_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.RESULT_FOLDER_KEY))
 
 
 result_option = click.option(

@@ -1,7 +1,7 @@
 """Commands that test a platform and judge it: `run`, `rollback`, `report`, `combine`.
 
 With `--platform FILE`, the platform is the user's own servers. Without it, it is one that a plug-in has started.
-`choices` are the parsed options of `run`, and `Earlier` names the runs with which a report compares this one.
+`choices` are the parsed options of `run`, and `EarlierRuns` names the runs with which a report compares this one.
 Each command imports what it needs late, so that `--help` stays quick.
 """
 
@@ -37,7 +37,7 @@ from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.system import text_files
 
 if TYPE_CHECKING:
-    from chaosblink.publish.earlier import Earlier
+    from chaosblink.publish.earlier import EarlierRuns
 
 NO_VARIABLES = "--var and --var-file need a local platform or --platform: write the values into the experiment's file"
 _GATE_ROUNDS = 6
@@ -129,24 +129,24 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     sys.exit(from_file.run(name, file, options, progress_printer(), earlier, yes))
 
 
-def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
+def read_choices(choices: dict[str, Any]) -> tuple[Options, EarlierRuns]:
     """Return the options of `run` and its earlier runs. Read the promises too, so that a mistake shows early."""
     from chaosblink.judgement import promises
-    from chaosblink.publish.earlier import Earlier
+    from chaosblink.publish.earlier import EarlierRuns
 
     promises.load()
     if choices["find_load"] and was_typed("result"):
         raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
-    earlier = Earlier.named(choices["baseline"], choices["history"], choices.get("few_rounds", False))
+    earlier = EarlierRuns.from_options(choices["baseline"], choices["history"], choices.get("few_rounds", False))
     if gate := choices.get("gate"):
         if other := [flag for name, flag in _NOT_WITH_A_GATE.items() if choices[name]]:
             raise PlatformError(f"--gate and {other[0]} do not go together: leave out one of them")
         chosen |= {"strict": True, "rounds": chosen["rounds"] or _GATE_ROUNDS}
         earlier = earlier.with_gate(gate)
     elif not any(chosen[name] for name in ("rounds", "only_round", "storm", "find_load")):
-        chosen["rounds"] = earlier.rounds(chosen["experiments"])  # as many as a comparison with the baseline needs
+        chosen["rounds"] = earlier.rounds_needed(chosen["experiments"])
     if earlier.baseline:
         chosen["baseline_rates"] = json.dumps(earlier.baseline.load)
     return Options(**chosen), earlier
@@ -221,27 +221,27 @@ def report(
     """
     from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.run_promises import judge_by_other_promises
-    from chaosblink.publish.earlier import Earlier, check_distinct
-    from chaosblink.publish.outputs import print_table, publish
+    from chaosblink.publish.earlier import EarlierRuns, check_not_own_baseline
+    from chaosblink.publish.outputs import judge_and_report, print_run_summary
     from chaosblink.recording.recorded_run import check_folder
 
     check_folder(run)
-    check_distinct(baseline, run)
-    earlier = Earlier.named(baseline, history, few_rounds)
+    check_not_own_baseline(baseline, run)
+    earlier = EarlierRuns.from_options(baseline, history, few_rounds)
     run = folder_for_report(run)
     judge_by_other_promises(run, promises)  # stores which promises judge the run from now on
-    page = publish(run, earlier)
-    print_table(run)
+    page = judge_and_report(run, earlier)
+    print_run_summary(run)
     click.echo(f"report: {page}")
     sys.exit(decide(run).code)
 
 
 def folder_for_report(run: Path) -> Path:
     """Return the run's folder, or a copy if it must not be changed, and say so."""
-    from chaosblink.publish.outputs import writable
+    from chaosblink.publish.copies import writable_folder
     from chaosblink.signoff.signature import covering_signed_folder
 
-    if (place := writable(run)) != run:
+    if (place := writable_folder(run)) != run:
         click.echo(
             f"{run} is {'signed' if covering_signed_folder(run) else 'not writable'}: its report goes to {place}",
             err=True,
@@ -283,8 +283,9 @@ def combine(
     from chaosblink.judgement.deciding import known
     from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.publish import combining
-    from chaosblink.publish.earlier import Earlier
-    from chaosblink.publish.outputs import print_table, publish
+    from chaosblink.publish.earlier import EarlierRuns
+    from chaosblink.publish.outputs import judge_and_report, print_run_summary
+    from chaosblink.publish.shards import is_folder_name, missing_experiments, read_shards
     from chaosblink.recording import circumstances
 
     if session and into:
@@ -292,20 +293,20 @@ def combine(
 
         click.echo(json.dumps(pytest_session.conclude(list(folders), json.load(sys.stdin), into)))
         return
-    if wrong := [name for name in expect if not combining.is_name(name)]:
+    if wrong := [name for name in expect if not is_folder_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
-    earlier = Earlier.named(baseline, history, few_rounds)
-    shards = combining.read_shards(folders)
-    absent = combining.missing(shards, expect)
+    earlier = EarlierRuns.from_options(baseline, history, few_rounds)
+    shards = read_shards(folders)
+    absent = missing_experiments(shards, expect)
     known_failures = known.read(listed or "[]")  # it takes a file's name, or the list itself
     run = _new_folder(into, folders, shards[0].run.target)
     with _removed_on_error(run):
-        combining.write(shards, absent, run)
+        combining.write_combined(shards, absent, run)
         if listed:
             with circumstances.editing(run) as stored:
                 stored.known = known_failures
-        page = publish(run, earlier)
-    print_table(run)
+        page = judge_and_report(run, earlier)
+    print_run_summary(run)
     if absent:
         click.echo(f"no folder has {', '.join(absent)}")
     click.echo(f"report: {page}")

@@ -61,24 +61,24 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
     Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
     from chaosblink.judgement.verdicts import raise_if_evidence_lost
-    from chaosblink.publish.earlier import check_distinct
-    from chaosblink.publish.older_outages import measured_like
+    from chaosblink.publish.earlier import check_not_own_baseline
+    from chaosblink.publish.older_outages import with_baseline_outage_rule
     from chaosblink.publish.snapshots import snapshot_of
     from chaosblink.report import comparison_answer, comparison_view, highest_load
     from chaosblink.signoff import comparison
 
-    if highest_load.is_in(old) or highest_load.is_in(new):
+    if highest_load.is_search_folder(old) or highest_load.is_search_folder(new):
         _compare_searches(old, new)
-    check_distinct(old, new)
+    check_not_own_baseline(old, new)
     raise_if_evidence_lost(new)
     baseline = snapshot_of(old)
     # An earlier release may have defined an outage differently, so the new run is measured as the baseline was.
-    new_figures = measured_like(baseline, snapshot_of(new), new)
+    new_figures = with_baseline_outage_rule(baseline, snapshot_of(new), new)
     compared = comparison.compare(baseline, new_figures, partial)
-    answer = comparison_answer.answer(compared, partial=partial, few_rounds=few_rounds)
+    answer = comparison_answer.answer_comparison(compared, partial=partial, few_rounds=few_rounds)
     _print(*filter(None, [answer.line, answer.step]))
     if not compared.refused or everything:
-        _print(*comparison_view.lines(compared, everything))
+        _print(*comparison_view.terminal_lines(compared, everything))
     sys.exit(answer.exit_code)
 
 
@@ -88,8 +88,8 @@ def _compare_searches(old: Path, new: Path) -> NoReturn:
     from chaosblink.report.comparison_answer import CANNOT_TELL, NOT_WORSE, WORSE, ComparisonAnswer
     from chaosblink.signoff.run_regressions import LIGHTER_LOAD_SHARE
 
-    before, now = highest_load.read(old), highest_load.read(new)
-    lines, is_worse = highest_load.compared(before, now)
+    before, now = highest_load.read_search(old), highest_load.read_search(new)
+    lines, is_worse = highest_load.compare_searches(before, now)
     if is_worse:
         answer = ComparisonAnswer(WORSE, "the platform copes with less than in the earlier search.")
     elif now.highest < LIGHTER_LOAD_SHARE * before.highest:
@@ -142,7 +142,7 @@ def sign(
         decision = night.sign(run, decision, key)
     else:
         decision = signing.sign(run, decision, key)
-        if comparison_line := summary.read(run).comparison:
+        if comparison_line := summary.read_summary(run).comparison:
             _print(comparison_line)
     _print(*signature_lines.waiver_lines(decision), *signature_lines.scope_lines(decision.scope))
     if decision.accepted and (why := signature.why_untrusted(run)):

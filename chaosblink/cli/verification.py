@@ -13,7 +13,7 @@ from pathlib import Path
 
 from chaosblink.cli import signature_lines
 from chaosblink.cli.requirements import Requirements
-from chaosblink.publish import signing
+from chaosblink.publish.signed_scope import upgrade_scope
 from chaosblink.recording.files import FIGURES
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.signoff import signature
@@ -74,7 +74,7 @@ def examine(folder: Path, signers: AllowedSigners | None) -> SignedFolder:
     scope = statement.decision.scope
     # What an earlier release did not sign can be read from the run, but only if all its files are as they were signed.
     if scope and not absent and not _is_altered(changes):
-        scope = signing.upgraded(scope, folder)
+        scope = upgrade_scope(scope, folder)
     return SignedFolder(statement.decision, scope, changes, len(absent), verified.key_has_expired)
 
 

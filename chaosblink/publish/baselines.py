@@ -42,7 +42,7 @@ def runs_before(folder: Path, own: Snapshot) -> list[Path]:
     return sorted(earlier, key=lambda run: starts[run], reverse=True)
 
 
-def last_signed(runs: list[Path], own: Snapshot) -> Snapshot | None:
+def last_signed_snapshot(runs: list[Path], own: Snapshot) -> Snapshot | None:
     """Return the first of these runs that shares a promise with `own`, and that an allowed signer has accepted.
 
     The user is told about the first signature that is ignored.

@@ -13,87 +13,44 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, replace
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, cast
 
 from chaosblink.history import HistoryError, read_events
-from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises, run_promises
-from chaosblink.judgement.verdicts import raise_if_evidence_lost
+from chaosblink.publish.shards import WHAT_WAS_TESTED_KEYS, Shard, stored_promises_of
 from chaosblink.recording import circumstances, inventory, own_tests, plan_facts, run_facts, stored_promises
-from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PLAN, PROMISES, TIMELINE, VERDICTS
+from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PROMISES, TIMELINE, VERDICTS
 from chaosblink.recording.plan_facts import PlanFacts
-from chaosblink.recording.recorded_run import Run, check_folder, read_run
+from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import SHARDS, RunFacts
-from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, epoch_seconds
+from chaosblink.recording.snapshot import NO_VERSION
 from chaosblink.recording.verdict_files import concatenate, keys_in, merge_tests
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL
 from chaosblink.recording.waivers import KnownFailure
-from chaosblink.report.conditions import left_behind, pairs, warnings
+from chaosblink.report.conditions import data_left_behind, preflight_warnings
 from chaosblink.system import text_files
 
-ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")
-"""Keys of run.json that say what was tested, and so must be the same in all shards."""
-GENERATED = tuple(f"values.{name}" for name in GENERATED_VALUES)
-"""Values that may differ all the same, because every installation generates them anew."""
-PER_SHARD = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
+_PER_SHARD_KEYS = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""
 PLATFORM_OPTIONS = ("--target", "--context", "--name", "--platform")
 """The options of `chaosblink run` that select the platform."""
 
 
-@dataclass(frozen=True, slots=True)
-class Shard:
-    """A run that is to be combined; `ran` names the experiments that it planned or recorded."""
-
-    run: Run
-    ran: list[str]
-    conformance: list[str]
-    """The ids of its conformance tests."""
-
-
-def read_shards(folders: Sequence[Path]) -> list[Shard]:
-    """Return the runs in the order in which they began; PlatformError unless they belong together."""
-    shards = sorted(map(_read, folders), key=lambda shard: epoch_seconds(str(shard.run.facts.get("wall"))))
-    seen: dict[str, Shard] = {}
-    for number, shard in enumerate(shards):
-        for other in shards[:number]:
-            check_alike(other.run, shard.run)
-        # Shards with experiments may repeat conformance tests. Shards with nothing else may not.
-        contents = shard.ran or {f"the test {test}" for test in shard.conformance}
-        for name in contents:
-            if seen.setdefault(name, shard) is not shard:
-                both = f"{seen[name].run.folder} and {shard.run.folder}"
-                raise PlatformError(f"{both} both have {name}: leave out one of them")
-    return shards
-
-
-def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
-    """Return the expected experiments that no shard has run, unless `--if-possible` or a slow machine explains that."""
-    accounted_for = {name for shard in shards for name in shard.ran}
-    for run in (shard.run for shard in shards):
-        options = run.facts.get("options") or {}
-        may_skip_experiments = options.get("if_possible") or run.plan.get("stopped")
-        if may_skip_experiments:
-            accounted_for |= {each.name for each in run.experiments}
-    accounted_for |= {CONFORMANCE_LABEL for shard in shards if shard.conformance}
-    return [name for name in dict.fromkeys(expected) if name not in accounted_for]
-
-
-def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
+def write_combined(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     """Fill an empty folder with copies of the recordings; an `absent` experiment gets a round without data."""
     for shard in shards:
         for name in shard.ran:
-            _copy(shard.run.folder / name, folder / name)
+            _copy_folder(shard.run.folder / name, folder / name)
     if CONFORMANCE_LABEL in absent or any(
         shard.conformance for shard in shards
     ):  # several may have run the same suites
         merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
-    if leftover_test_data := [each for shard in shards for each in left_behind(shard.run)]:
+    if leftover_test_data := [each for shard in shards for each in data_left_behind(shard.run)]:
         text_files.write_text(folder / LEFT_BEHIND, json.dumps(leftover_test_data, indent=1) + "\n")
     if (shards[0].run.folder / PROMISES).exists():
         run_promises.store_promises(folder, _all_promises(shards))
@@ -102,8 +59,8 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     if source := stored_promises.source_of_asked(shards[0].run.folder):  # the file of `report --promises`
         asked = _all_promises(shards, ASKED_PROMISES)
         stored_promises.write_asked(folder, [*map(asdict, asked)], Path(source))
-    plan_facts.write(folder, _plan(shards, [name for name in absent if name != CONFORMANCE_LABEL]))
-    run_facts.write(folder, cast(RunFacts, _facts(shards)))
+    plan_facts.write(folder, _combined_plan(shards, [name for name in absent if name != CONFORMANCE_LABEL]))
+    run_facts.write(folder, cast(RunFacts, _combined_facts(shards)))
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
         own_tests.replace_all(folder, tests)
     _join_circumstances(shards, folder)
@@ -124,102 +81,26 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
             joined.was_worse += own.was_worse
             for entry in own.known:
                 is_in_all_shards = all(entry in other.known for other in every)
-                joined.known.append(entry if is_in_all_shards else _narrowed(entry, shard))
+                joined.known.append(entry if is_in_all_shards else _limited_to_shard(entry, shard))
         joined.known = list(dict.fromkeys(joined.known))
 
 
-def _narrowed(entry: KnownFailure, shard: Shard) -> KnownFailure:
+def _limited_to_shard(entry: KnownFailure, shard: Shard) -> KnownFailure:
     """Return the entry for only those promises of this shard that it covers."""
     covered = tuple(filter(entry.covers, keys_in(shard.run.folder / VERDICTS)))
     return KnownFailure(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
 
 
-def is_name(name: str) -> bool:
-    """Return whether a text can be the name of an experiment's folder inside a run."""
-    return name not in ("", "..") and Path(name).name == name
-
-
-def _read(folder: Path) -> Shard:
-    """Return a shard; PlatformError if its folder is incomplete or damaged."""
-    check_folder(folder)
-    run = read_run(folder)
-    remedy = "run that shard again"
-    if run.problems:
-        raise PlatformError(f"{folder}: {'; '.join(run.problems.values())}; {remedy}")
-    for entry in run.plan["rounds"]:
-        place = Path(str(entry["folder"]))
-        has_plain_names = is_name(str(entry["experiment"])) and is_name(place.name)
-        if not has_plain_names or place.parent != Path(entry["experiment"]):
-            raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {remedy}")
-    conformance = [key.partition("/")[2] for key in keys_in(folder / CONFORMANCE)]
-    if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
-        raise PlatformError(f"{folder} ended before it had a result; {remedy}")
-    raise_if_evidence_lost(folder)
-    return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
-
-
-def check_alike(one: Run, other: Run) -> None:
-    """Raise PlatformError unless two runs tested the same thing by the same promises."""
-    remedy = "combine only runs of one commit, target and configuration"
-    first, second = what_was_tested(one), what_was_tested(other)
-    for name in first | second:
-        # A version that one run did not record matches any other.
-        default = NO_VERSION if name.startswith("versions.") else "nothing"
-        in_first = first.get(name, default)
-        in_second = second.get(name, default)
-        if in_first != in_second and NO_VERSION not in (in_first, in_second):
-            values = f"{in_first[:60]!r} and {in_second[:60]!r}"
-            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({values}): {remedy}")
-    if not _agree(_promises(one), _promises(other)):
-        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({PROMISES}): {remedy}")
-    if not _agree(_promises(one, ASKED_PROMISES), _promises(other, ASKED_PROMISES)):
-        remedy = "run `chaosblink report` on both with the same --promises, or without"
-        raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {remedy}")
-
-
-def what_was_tested(run: Run) -> dict[str, str]:
-    """Return the facts of run.json that must be the same in all shards, by their dotted names."""
-    facts = pairs({key: run.facts.get(key) for key in ALIKE if key in run.facts})
-    return {name: value for name, value in facts if name not in GENERATED}
-
-
-def _promises(run: Run, file: str = PROMISES) -> list[promises.Promise]:
-    return promises.read(run.folder / file) if (run.folder / file).exists() else []
-
-
-def _agree(ones: list[promises.Promise], others: list[promises.Promise]) -> bool:
-    """Return whether two runs promise the same.
-
-    A run may store only the promises of its own experiments, so only the ids and experiments in both are compared.
-    """
-    if bool(ones) != bool(others):
-        return False
-    terms_by_id = {promise.id: replace(promise, experiments=[]) for promise in ones}
-    for promise in others:
-        if promise.id in terms_by_id and replace(promise, experiments=[]) != terms_by_id[promise.id]:
-            return False
-    shared_experiments = _experiments_of(ones) & _experiments_of(others)
-
-    def ids_with_experiments(of_run: list[promises.Promise]) -> set[tuple[str, str]]:
-        return {(each.id, name) for each in of_run for name in each.experiments if name in shared_experiments}
-
-    return ids_with_experiments(ones) == ids_with_experiments(others)
-
-
-def _experiments_of(of_run: list[promises.Promise]) -> set[str]:
-    return {name for promise in of_run for name in promise.experiments}
-
-
 def _all_promises(shards: Sequence[Shard], file: str = PROMISES) -> list[promises.Promise]:
     """Return each promise once, with its experiments in all shards."""
     by_id: dict[str, promises.Promise] = {}
-    for promise in (each for shard in shards for each in _promises(shard.run, file)):
+    for promise in (each for shard in shards for each in stored_promises_of(shard.run, file)):
         experiments = by_id.setdefault(promise.id, promise).experiments
         experiments += [name for name in promise.experiments if name not in experiments]
     return list(by_id.values())
 
 
-def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> PlanFacts:
+def _combined_plan(shards: Sequence[Shard], absent: Sequence[str]) -> PlanFacts:
     """Return one plan with all rounds. An absent experiment gets a planned round, which is then judged as missing."""
     rounds = [entry for shard in shards for entry in shard.run.plan["rounds"]]
     platform_options = _platform_options(str(rounds[0].get("command", ""))) if rounds else []
@@ -241,12 +122,14 @@ def _platform_options(command: str) -> list[str]:
     return []
 
 
-def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
+def _combined_facts(shards: Sequence[Shard]) -> dict[str, Any]:
     """Return run.json: what all shards have in common, and the rest under `shards`."""
     all_facts = [shard.run.facts for shard in shards]
     common = {}
     for key, value in all_facts[0].items():
-        if key in ALIKE or (key not in PER_SHARD and all(facts.get(key) == value for facts in all_facts)):
+        if key in WHAT_WAS_TESTED_KEYS or (
+            key not in _PER_SHARD_KEYS and all(facts.get(key) == value for facts in all_facts)
+        ):
             common[key] = value
     by_shard = {}
     for number, shard in enumerate(shards, 1):
@@ -255,19 +138,19 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
     return common | {
         "wall": all_facts[0].get("wall"),
         "seed": [facts.get("seed") for facts in all_facts],
-        "duration_s": round(sum(_seconds(shard.run) for shard in shards), 1),
-        "options": _joined_options(shards),
-        "versions": _joined([facts.get("versions") or {} for facts in all_facts], ignored=NO_VERSION),
-        "machine": _joined([facts.get("machine") or {} for facts in all_facts]),
-        "warnings": list(dict.fromkeys(warning for shard in shards for warning in warnings(shard.run))),
+        "duration_s": round(sum(_duration_s(shard.run) for shard in shards), 1),
+        "options": _combined_options(shards),
+        "versions": _merge_tables([facts.get("versions") or {} for facts in all_facts], ignored=NO_VERSION),
+        "machine": _merge_tables([facts.get("machine") or {} for facts in all_facts]),
+        "warnings": list(dict.fromkeys(warning for shard in shards for warning in preflight_warnings(shard.run))),
         SHARDS: by_shard,
     }
 
 
-def _joined_options(shards: Sequence[Shard]) -> dict[str, Any]:
+def _combined_options(shards: Sequence[Shard]) -> dict[str, Any]:
     """Return the combined run's options. `--slow-machine` excuses late times, so all shards with rounds need it."""
     all_options = [shard.run.facts.get("options") or {} for shard in shards]
-    joined = _joined(all_options)
+    joined = _merge_tables(all_options)
     slow_machine = [own.get("slow_machine") for own, shard in zip(all_options, shards, strict=True) if shard.ran]
     if any(slow_machine):
         joined["slow_machine"] = all(slow_machine)
@@ -276,7 +159,7 @@ def _joined_options(shards: Sequence[Shard]) -> dict[str, Any]:
     return joined
 
 
-def _joined(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, Any]:
+def _merge_tables(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, Any]:
     """Return one table with the value on which all agree, or else a flat list of the different values."""
     joined = {}
     for key in dict.fromkeys(key for table in tables for key in table):
@@ -291,7 +174,7 @@ def _joined(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, 
     return joined
 
 
-def _seconds(run: Run) -> float:
+def _duration_s(run: Run) -> float:
     """Return how long a shard took by its own clock, which cannot be compared with that of another shard."""
     duration_s = run.facts.get("duration_s")
     began = run.facts.get("monotonic_ns")
@@ -306,13 +189,13 @@ def _seconds(run: Run) -> float:
     return (ended - began) / 1e9
 
 
-def _copy(source: Path, copy: Path) -> None:
+def _copy_folder(source: Path, copy: Path) -> None:
     """Copy a folder without its permissions, which may be read-only; links inside it stay links."""
     if not source.is_dir():
         return
     copy.mkdir(exist_ok=True)
     for entry in source.iterdir():
         if entry.is_dir() and not entry.is_symlink():
-            _copy(entry, copy / entry.name)
+            _copy_folder(entry, copy / entry.name)
         else:
             shutil.copyfile(entry, copy / entry.name, follow_symlinks=False)

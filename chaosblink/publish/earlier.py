@@ -21,69 +21,26 @@ import click
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.publish import baselines
-from chaosblink.publish.older_outages import measured_like
+from chaosblink.publish.older_outages import with_baseline_outage_rule
 from chaosblink.publish.snapshots import snapshot_of
+from chaosblink.publish.stored_comparison import user_chose_experiments
 from chaosblink.recording import circumstances, snapshot
 from chaosblink.recording.circumstances import NOT_WORSE_ID, RunFailure
-from chaosblink.recording.files import BASELINE, FIGURES, FIRST_FIGURES, RUN, TREND, read_object
-from chaosblink.recording.run_facts import ASKED_FOR, SHARDS
+from chaosblink.recording.files import BASELINE, FIGURES, FIRST_FIGURES, RUN, TREND
 from chaosblink.recording.snapshot import Snapshot, epoch_seconds
 from chaosblink.recording.verdicts import FAIL, NOT_TIMED
 from chaosblink.report import comparison_answer, comparison_view
-from chaosblink.report.comparison_answer import ComparisonAnswer
-from chaosblink.report.overview.summary import Summary
-from chaosblink.report.wording import WHOLE
 from chaosblink.signoff import gate as signoff_gate
 from chaosblink.signoff import signature, trend
 from chaosblink.signoff.comparison import Comparison, compare, recommended_rounds, rounds_needed_against
 from chaosblink.signoff.figure_change import WORSE
 
-_PROMISE = "Nothing is worse than in the baseline"
-_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE_ID} YYYY-MM-DD REASON`."
-
-
-def comparison_of(folder: Path, own: Snapshot) -> Comparison | None:
-    """Compare a run with the baseline that is stored in its folder; None if it has none."""
-    if not (folder / BASELINE).exists():
-        return None
-    baseline = snapshot.read(folder / BASELINE, Snapshot)
-    return compare(baseline, measured_like(baseline, own, folder))
-
-
-def answer_of(folder: Path, compared: Comparison) -> ComparisonAnswer:
-    """Return the answer for a run's report. If the comparison has failed the run, that is the answer.
-
-    A gate knows more than the two runs show: it also looks for a drift, and accepts fewer gaps.
-    """
-    plain_answer = comparison_answer.answer(compared, partial=_user_chose_experiments(folder))
-    for failure in circumstances.read(folder).failures:
-        if failure.id != NOT_WORSE_ID:
-            continue
-        if failure.verdict == FAIL:
-            return ComparisonAnswer(comparison_answer.WORSE, failure.why)
-        if plain_answer.word != comparison_answer.WORSE:
-            return ComparisonAnswer(comparison_answer.CANNOT_TELL, failure.why)
-    return plain_answer
-
-
-def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAnswer) -> Summary:
-    """Add the answer and the worst changes to a run's summary.
-
-    The summary's list of failures would now repeat the failed comparison. It keeps that entry only if the reader needs
-    it: the run is not BROKEN, and the answer gives another reason.
-    """
-    run_is_broken = WHOLE[summary.verdict] == FAIL
-    broken = []
-    for failure in summary.broken:
-        is_redundant = failure.promise == NOT_WORSE_ID and (run_is_broken or failure.why == answer.reason)
-        if not is_redundant:
-            broken.append(failure)
-    changes = [*comparison_view.summary_lines(compared), *comparison_view.notes(compared)]
-    return replace(summary, comparison=answer.line, changed_figures=changes, broken=broken)
+_NOT_WORSE_SENTENCE = "Nothing is worse than in the baseline"
+_HOW_TO_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE_ID} YYYY-MM-DD REASON`."
 
 
 @dataclass(frozen=True, slots=True)
-class Earlier:
+class EarlierRuns:
     """The earlier runs that the user named. Signed runs in the same folder as the new one are used in any case."""
 
     baseline: Snapshot | None = None
@@ -96,7 +53,7 @@ class Earlier:
     """Whether the user accepts a comparison with too few rounds."""
 
     @classmethod
-    def named(cls, baseline: Path | None, history: Path | None, few_rounds: bool = False) -> Earlier:
+    def from_options(cls, baseline: Path | None, history: Path | None, few_rounds: bool = False) -> EarlierRuns:
         """Read the baseline and check the history now, so that a mistake shows before a run begins."""
         if few_rounds and not baseline:
             raise PlatformError("--few-rounds is about the comparison with --baseline: name one, or leave it out")
@@ -107,7 +64,7 @@ class Earlier:
             signature.check_unsigned(history.parent)
         return cls(snapshot_of(baseline) if baseline else None, history, few_rounds=few_rounds)
 
-    def rounds(self, experiments: Sequence[str]) -> int | None:
+    def rounds_needed(self, experiments: Sequence[str]) -> int | None:
         """Return the rounds that can rule out a slowdown; PlatformError if the baseline has too few for that."""
         if not self.baseline or self.few_rounds:
             return None
@@ -117,7 +74,7 @@ class Earlier:
             raise PlatformError(f"the baseline has too few rounds to rule out a slowdown: {step}")
         return enough
 
-    def with_gate(self, gate: Path) -> Earlier:
+    def with_gate(self, gate: Path) -> EarlierRuns:
         """Take the baseline from the folder of `--gate`, which is empty or missing before the first run."""
         signature.check_unsigned(gate)
         is_a_run = (gate / RUN).exists()
@@ -131,11 +88,11 @@ class Earlier:
         first = snapshot.read(gate / FIRST_FIGURES, Snapshot) if (gate / FIRST_FIGURES).exists() else last
         return replace(self, baseline=last, gate=gate, first=first)
 
-    def for_run(self, folder: Path, own: Snapshot) -> Earlier:
+    def with_signed_baseline(self, folder: Path, own: Snapshot) -> EarlierRuns:
         """Return these settings with the last signed run as the gate's baseline, unless the gate has a later one."""
         if not self.gate:
             return self
-        signed = baselines.last_signed(baselines.runs_before(folder, own), own)
+        signed = baselines.last_signed_snapshot(baselines.runs_before(folder, own), own)
         if not signed or (self.baseline and epoch_seconds(signed.wall) < epoch_seconds(self.baseline.wall)):
             return self
         # A signed run that passed is the gate's baseline already. If it failed, its signer has accepted the change,
@@ -143,12 +100,12 @@ class Earlier:
         had_passed = self.baseline and signed.wall == self.baseline.wall
         return replace(self, baseline=signed, first=self.first if had_passed else signed)
 
-    def attach(self, folder: Path, own: Snapshot) -> None:
+    def store_baseline_and_trend(self, folder: Path, own: Snapshot) -> None:
         """Store baseline and trend in a run's folder, so that its report needs no other folder from now on."""
         beside = baselines.runs_before(folder, own)
         baseline = self.baseline
         if not baseline and not (folder / BASELINE).exists():
-            baseline = baselines.last_signed(beside, own)
+            baseline = baselines.last_signed_snapshot(beside, own)
         if baseline:
             snapshot.write(folder / BASELINE, baseline)
         self._write_trend(folder, own, baseline, beside)
@@ -171,15 +128,15 @@ class Earlier:
                 trend.append(self.history, own_entry)
         trend.write(folder / TREND, trend.latest_up_to(own_entry, entries))
 
-    def judge(self, folder: Path, own: Snapshot) -> None:
+    def fail_if_worse(self, folder: Path, own: Snapshot) -> None:
         """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
         if not self.baseline:
             return
-        compared = compare(self.baseline, measured_like(self.baseline, own, folder))
-        regression = comparison_answer.regressions(compared) if compared.of(WORSE) else self._drift(own)
+        compared = compare(self.baseline, with_baseline_outage_rule(self.baseline, own, folder))
+        regression = comparison_answer.describe_regressions(compared) if compared.of(WORSE) else self._drift(own)
         if regression:
-            why = regression + (f" {_ACCEPT}" if self.gate else "")
-            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _PROMISE, why, verdict="fail"))
+            why = regression + (f" {_HOW_TO_ACCEPT}" if self.gate else "")
+            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _NOT_WORSE_SENTENCE, why, verdict="fail"))
             return
         baseline_is_this_run = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
         if baseline_is_this_run and any(each.id == NOT_WORSE_ID for each in circumstances.read(folder).failures):
@@ -190,7 +147,7 @@ class Earlier:
                 each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE_ID, FAIL)
             ]
         if why := self._doubt(folder, compared):
-            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _PROMISE, why, code=2))
+            circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _NOT_WORSE_SENTENCE, why, code=2))
         else:
             circumstances.remove_failure(folder, NOT_WORSE_ID)
 
@@ -206,8 +163,10 @@ class Earlier:
             if not compared.obstacle:
                 return ""
             baseline = comparison_answer.baseline_name(compared)
-            return f"this run cannot be compared with {baseline} ({compared.obstacle}). {_ACCEPT}"
-        doubt = comparison_answer.doubt(compared, partial=_user_chose_experiments(folder), few_rounds=self.few_rounds)
+            return f"this run cannot be compared with {baseline} ({compared.obstacle}). {_HOW_TO_ACCEPT}"
+        doubt = comparison_answer.cannot_tell_answer(
+            compared, partial=user_chose_experiments(folder), few_rounds=self.few_rounds
+        )
         return f"{doubt.reason} {doubt.step}" if doubt else ""
 
     def _drift(self, own: Snapshot) -> str:
@@ -217,22 +176,12 @@ class Earlier:
         drifted = signoff_gate.find_drift(self.first, self.baseline, own)
         if not drifted.changes:
             return ""
-        worst = comparison_view.rows(drifted)[0]
+        worst = comparison_view.change_rows(drifted)[0]
         since = comparison_answer.baseline_name(drifted)
         return f"Many small rises have added up since {since}. {worst.fault}. “{worst.sentence}”: {worst.figures}."
 
 
-def check_distinct(baseline: Path | None, run: Path) -> None:
+def check_not_own_baseline(baseline: Path | None, run: Path) -> None:
     """Raise PlatformError if a run is its own baseline, which could never show a regression."""
     if baseline and baseline.samefile(run):
         raise PlatformError(f"{run} would be compared with itself: name an earlier run as the baseline")
-
-
-def _user_chose_experiments(folder: Path) -> bool:
-    """Return whether the user chose a run's experiments, and so left out the baseline's other ones on purpose."""
-    facts = read_object(folder / RUN, {})
-    is_combined = SHARDS in facts
-    if is_combined:
-        return False
-    options = facts.get("options") or ()
-    return ASKED_FOR in options or "if_possible" in options

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from chaosblink.publish import combining
+from chaosblink.publish.shards import Shard, check_alike, read_shards, what_was_tested
 from chaosblink.recording import inventory, plan_facts, round_facts, run_facts
 from chaosblink.recording.plan_facts import PlanEntry
 from chaosblink.recording.recorded_run import Run
@@ -25,9 +26,9 @@ from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.run_facts import SHARDS
 from chaosblink.signoff.signature import check_unsigned
 
-_SERVERS = ("containers", "machines", "processes")
+_SERVER_LIST_KEYS = ("containers", "machines", "processes")
 """The keys of a platform file that list servers. Only their number must stay the same."""
-_ACCESS = (
+_ADDRESS_KEYS = (
     *("endpoint", "namespace", "port", "selector", "service", "url"),
     *("account", "ca", "dbname", "secret", "ssh", "ssh_config", "username"),
     *("after_start", "failover", "hand_over", "log", "pid_file", "ready", "start", "stop", "unit"),
@@ -44,7 +45,7 @@ class _Series(NamedTuple):
 
 def platform_id(run: Run) -> str:
     """Return a text that is the same for runs on the same kind of platform, which may share a report."""
-    tested = combining.what_was_tested(_without_addresses(run))
+    tested = what_was_tested(_without_addresses(run))
     tested.pop("commit", None)  # that of BlinkChaos, and not of the platform
     return hashlib.sha256(json.dumps(tested, sort_keys=True).encode()).hexdigest()[:16]
 
@@ -54,32 +55,32 @@ def _without_addresses(run: Run) -> Run:
     place, _, file_name = run.target.partition("/")  # a platform file's target looks like `containers/shop`
     if not file_name:
         return run
-    return replace(run, facts=run.facts | {"target": place, "values": _anonymous(run.facts.get("values"))})
+    return replace(run, facts=run.facts | {"target": place, "values": _blank_addresses(run.facts.get("values"))})
 
 
-def _anonymous(value: Any, key: str = "") -> Any:
+def _blank_addresses(value: Any, key: str = "") -> Any:
     """Return a part of a platform file with its servers only counted, and its addresses blank."""
-    if key in _SERVERS and isinstance(value, list | dict):
+    if key in _SERVER_LIST_KEYS and isinstance(value, list | dict):
         return len(value)
     if isinstance(value, dict):
-        return {name: "" if name in _ACCESS else _anonymous(inner, name) for name, inner in value.items()}
+        return {name: "" if name in _ADDRESS_KEYS else _blank_addresses(inner, name) for name, inner in value.items()}
     return value
 
 
-def join(runs: list[Path], folder: Path) -> None:
+def join_runs(runs: list[Path], folder: Path) -> None:
     """Replace the runs with one, in which the rounds of each experiment are numbered through."""
     for run in runs:
         check_unsigned(run)
     recorded = [_read_alone(run).run for run in runs]
     for one, other in combinations(map(_without_addresses, recorded), 2):
-        combining.check_alike(one, other)
+        check_alike(one, other)
     highest: Counter[_Series] = Counter()
     for run in runs:
         _renumber(run, highest)
     folder.mkdir()
     try:
         renumbered = [_read_alone(run) for run in runs]
-        combining.write(renumbered, absent=[], folder=folder)
+        combining.write_combined(renumbered, absent=[], folder=folder)
         _keep_addresses(recorded, folder)
     except BaseException:
         shutil.rmtree(folder)  # a part of the recordings could pass for the whole
@@ -88,9 +89,9 @@ def join(runs: list[Path], folder: Path) -> None:
         shutil.rmtree(run)
 
 
-def _read_alone(run: Path) -> combining.Shard:
+def _read_alone(run: Path) -> Shard:
     """Read one run by itself, because `read_shards` refuses runs that share an experiment."""
-    return combining.read_shards([run])[0]
+    return read_shards([run])[0]
 
 
 def _keep_addresses(runs: list[Run], folder: Path) -> None:

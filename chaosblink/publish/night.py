@@ -20,19 +20,20 @@ import msgspec
 
 from chaosblink.instances import PlatformError
 from chaosblink.publish import signing
-from chaosblink.publish.outputs import mirror
+from chaosblink.publish.copies import shallow_copy
+from chaosblink.publish.decision_checks import check_nothing_unwaived, check_waiver_names
 from chaosblink.recording import snapshot
 from chaosblink.recording.files import PAGE, SUMMARY, VERDICTS
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.recording.verdicts import FAIL, PASS, Verdict
-from chaosblink.report.page import rendered
+from chaosblink.report.page import render_template
 from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, SignedScope
 from chaosblink.system import text_files
 
-_PLACE = "<!-- decision -->"
+_DECISION_MARKER = "<!-- decision -->"
 """Marks where the decision goes on the night's page."""
-_EVIDENCE = ("*/ended.json", f"*/*/{VERDICTS}", f"report/{VERDICTS}")
+_EVIDENCE_FILES = ("*/ended.json", f"*/*/{VERDICTS}", f"report/{VERDICTS}")
 """The files in a part's folder from which its result is made."""
 _STEPS_PASS = "steps-pass"
 """The night's rule that a part's commands succeed."""
@@ -48,7 +49,7 @@ class _Part:
     """Its links on the night's page. It has `report` if it made a chaos run."""
     unmet: dict[str, str] = field(default_factory=dict)
     evidence: dict[str, str] = field(default_factory=dict)
-    """What `evidence_of` returned when it was judged."""
+    """What `evidence_digests` returned when it was judged."""
 
     def unmet_rules(self, has_failing_promise: bool) -> dict[str, str]:
         """Return the reason for each rule that it did not meet. Release 0.5.0 stored only the part's word."""
@@ -86,9 +87,9 @@ class _JudgedPart:
     verdicts: list[Verdict]
 
 
-def evidence_of(part: Path) -> dict[str, str]:
+def evidence_digests(part: Path) -> dict[str, str]:
     """Return the digests of the files from which a part's result was made."""
-    files = (file for pattern in _EVIDENCE for file in sorted(part.glob(pattern)))
+    files = (file for pattern in _EVIDENCE_FILES for file in sorted(part.glob(pattern)))
     return {file.relative_to(part).as_posix(): digest(file) for file in files}
 
 
@@ -96,11 +97,13 @@ def sign(night: Path, decision: Decision, key: Path) -> Decision:
     """Sign a night and return the decision with its scope; the folder changes only once the signature exists."""
     with _locked(night), tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
         files = signing.files_to_sign(night, decision)
-        if PAGE not in files or _PLACE not in (page := text_files.read_text(night / PAGE)):
+        if PAGE not in files or _DECISION_MARKER not in (page := text_files.read_text(night / PAGE)):
             raise PlatformError(f"{night} has no page that can be signed: write it with the night's --page-only")
-        decision = _decided(night, snapshot.read(night / SUMMARY, _Summary), decision)
-        draft = mirror(night, Path(scratch))
-        text_files.write_text(draft / PAGE, page.replace(_PLACE, rendered("decision.html.j2", decision=decision)))
+        decision = _complete_decision(night, snapshot.read(night / SUMMARY, _Summary), decision)
+        draft = shallow_copy(night, Path(scratch))
+        text_files.write_text(
+            draft / PAGE, page.replace(_DECISION_MARKER, render_template("decision.html.j2", decision=decision))
+        )
         signing.seal(draft, night, files, decision, key)
     return decision
 
@@ -117,18 +120,18 @@ def _locked(night: Path) -> Iterator[None]:
         yield
 
 
-def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
+def _complete_decision(night: Path, summary: _Summary, decision: Decision) -> Decision:
     """Return the decision with the waivers and the scope of all parts; PlatformError if a waiver is wrong or missing.
 
     Each part is checked by itself, because a failure that `--known` accepts has another figure in each.
     """
-    parts = [_judged(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
-    signing.check_names(decision, [verdict for part in parts for verdict in part.verdicts])
+    parts = [_judge_part(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
+    check_waiver_names(decision, [verdict for part in parts for verdict in part.verdicts])
     for part in parts:
-        signing.check_waivers(part.decision, part.verdicts)
+        check_nothing_unwaived(part.decision, part.verdicts)
     waivers = [waiver for part in parts for waiver in part.decision.waivers]
 
-    scope = _joined([part.decision.scope for part in parts if part.decision.scope])
+    scope = _merge_scopes([part.decision.scope for part in parts if part.decision.scope])
     groups = [each.whole_group for each in summary.answers if each.whole_group]
     tested_by_part = [line for each in summary.answers for line in each.tested]
     answers = [f"{each.question} {each.answer}" for each in summary.answers if each.parts]
@@ -141,9 +144,9 @@ def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
     return replace(decision, waivers=list(dict.fromkeys(waivers)), scope=scope)
 
 
-def _judged(night: Path, name: str, part: _Part, decision: Decision) -> _JudgedPart:
+def _judge_part(night: Path, name: str, part: _Part, decision: Decision) -> _JudgedPart:
     """Judge a part's run again, if it has one, and add a failed verdict for each rule that the part did not meet."""
-    if part.evidence and part.evidence != evidence_of(night / name):
+    if part.evidence and part.evidence != evidence_digests(night / name):
         raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
     verdicts: list[Verdict] = []
     has_failing_promise = False
@@ -162,16 +165,16 @@ def _judged(night: Path, name: str, part: _Part, decision: Decision) -> _JudgedP
     return _JudgedPart(decision, verdicts)
 
 
-def _joined(scopes: list[SignedScope]) -> SignedScope:
+def _merge_scopes(scopes: list[SignedScope]) -> SignedScope:
     """Return one scope. An experiment that is in several parts keeps the figures of the part with most rounds."""
     joined = asdict(SignedScope(experiments=[], not_run={}, not_timed={}))
     for scope in sorted(scopes, key=lambda each: max(each.rounds.values(), default=0), reverse=True):
         for name, value in asdict(scope).items():
-            joined[name] = _merged(joined[name], value)
+            joined[name] = _merge_field(joined[name], value)
     return msgspec.convert(joined, SignedScope)
 
 
-def _merged(first: Any, second: Any) -> Any:
+def _merge_field(first: Any, second: Any) -> Any:
     """Merge one field of two scopes. Texts and lists are joined; of two figures for one key, the first stays."""
     if isinstance(first, str):
         return second if first in ("", second) else f"{first} and {second}"

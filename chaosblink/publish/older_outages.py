@@ -22,7 +22,7 @@ from chaosblink.recording.snapshot import WITHOUT_HELD, Snapshot
 from chaosblink.recording.verdicts import FAIL, Verdict
 
 
-def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
+def with_baseline_outage_rule(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
     """Return `own`, the snapshot of the run in `folder`, with its outages measured as in the baseline.
 
     A figure stays as it is if the folder lacks its recordings. The comparison then calls any change not comparable.

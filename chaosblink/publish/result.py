@@ -37,8 +37,8 @@ from chaosblink.publish.joining import platform_id
 from chaosblink.recording.files import PLAN
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
-from chaosblink.report.diagnosis.explanation import explained
-from chaosblink.report.rounds.figures import RoundFigures, figures
+from chaosblink.report.diagnosis.explanation import explain_outage
+from chaosblink.report.rounds.figures import RoundFigures, round_figures
 from chaosblink.system import text_files
 
 FORMAT = 1
@@ -46,18 +46,18 @@ FORMAT = 1
 _NOT_MEASURED = "not measured"
 
 
-def result(folder: Path, verdicts: list[Verdict] | None = None) -> dict[str, Any]:
+def build_result(folder: Path, verdicts: list[Verdict] | None = None) -> dict[str, Any]:
     """Return a run's result. `verdicts` select an experiment of a run that has no report yet."""
     return _Measurements(folder, verdicts).content()
 
 
-def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path | None]) -> None:
+def write_result_at_end(context: click.Context, file: Path, recorded: Callable[[], Path | None]) -> None:
     """Write the result when the command ends, if it has `recorded` a run. An older result is removed at once."""
 
     def write() -> None:
         folder = recorded()
         if folder and (folder / PLAN).exists():
-            text_files.write_text(file, json.dumps(result(folder), indent=1) + "\n")
+            text_files.write_text(file, json.dumps(build_result(folder), indent=1) + "\n")
 
     try:
         if file.is_symlink() or (file.exists() and not file.is_file()):
@@ -70,7 +70,7 @@ def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path
     context.call_on_close(write)
 
 
-class _Missing(Exception):
+class _NoValue(Exception):
     """Raised for a figure that has no value."""
 
     def __init__(self, state: str, why: str) -> None:
@@ -118,7 +118,7 @@ class _Measurements:
             return {"state": _NOT_MEASURED, "why": f"no fault was injected: {fault['why']}"}
         try:
             return {"state": "measured", "value": measure()}
-        except _Missing as missing:
+        except _NoValue as missing:
             return {"state": missing.state, "why": missing.why}
         except Exception as error:  # a damaged recording must fail only the tests that read this figure
             return {"state": _NOT_MEASURED, "why": f"{type(error).__name__}: {error}"}
@@ -131,9 +131,9 @@ class _Measurements:
 
     def stages(self) -> dict[str, float]:
         """Return the seconds of that outage by stage, in order."""
-        sentence, stages = explained(self._trusted_downtime())
+        sentence, stages = explain_outage(self._trusted_downtime())
         if not stages and (sentence or self.outage_s()):  # without any outage, an empty result is right
-            raise _Missing(_NOT_MEASURED, sentence or "a maintenance is not divided into stages")
+            raise _NoValue(_NOT_MEASURED, sentence or "a maintenance is not divided into stages")
         seconds: dict[str, float] = defaultdict(float)
         for each in stages:
             seconds[each.stage] += each.ms / 1000
@@ -155,7 +155,7 @@ class _Measurements:
             if not copies:
                 doubts.append("no store was read")
         if doubts and not lost:
-            raise _Missing(_NOT_MEASURED, doubts[0])
+            raise _NoValue(_NOT_MEASURED, doubts[0])
         return lost
 
     def failed_logins(self) -> int:
@@ -163,18 +163,18 @@ class _Measurements:
         failed = 0
         for each in self._rounds:
             if not each.operations_on(LOGIN_PATH):
-                raise _Missing(_NOT_MEASURED, "no user logged in; add `identity` to the platform file")
+                raise _NoValue(_NOT_MEASURED, "no user logged in; add `identity` to the platform file")
             failed += sum(len(count_logins(each, client.path).failed) for client in each.clients_for(LOGIN_PATH))
         if gaps := self._reasons(UNKNOWN, "logins"):
-            raise _Missing(_NOT_MEASURED, gaps[0])
+            raise _NoValue(_NOT_MEASURED, gaps[0])
         if late := self._reasons(NOT_TIMED, "logins"):
-            raise _Missing(NOT_TIMED, late[0])
+            raise _NoValue(NOT_TIMED, late[0])
         if "logins" in self._ignored.values():
-            raise _Missing(NOT_TIMED, "--slow-machine ignores late logins")
+            raise _NoValue(NOT_TIMED, "--slow-machine ignores late logins")
         # A count of zero proves nothing if there were too few logins, unless a promise about them has passed.
         too_few = [why for each in self._rounds if (why := why_too_few_operations(each, LOGIN_PATH, each.fault_at))]
         if too_few and not failed and not self._reasons(PASS, "logins"):
-            raise _Missing(_NOT_MEASURED, too_few[0])
+            raise _NoValue(_NOT_MEASURED, too_few[0])
         return failed
 
     def leaders(self) -> dict[str, str]:
@@ -189,13 +189,13 @@ class _Measurements:
         if before and not changes.new_leader and self._reasons(PASS, "leader_stays"):
             return {"before": before.server, "after": before.server}
         if not before or not changes.new_leader:
-            raise _Missing(_NOT_MEASURED, changes.why or "no leader was seen")
+            raise _NoValue(_NOT_MEASURED, changes.why or "no leader was seen")
         return {"before": before.server, "after": changes.new_leader}
 
     def _explanation(self) -> str:
         """Say where the seconds went, and which promises were not kept."""
         reasons = {each.why: f"not kept: {each.sentence}: {each.why}" for each in self._broken}
-        about_outage = explained(self._longest_downtime)[0] if self._downtimes else ""
+        about_outage = explain_outage(self._longest_downtime)[0] if self._downtimes else ""
         return "\n".join(filter(None, [about_outage, *reasons.values()]))
 
     def _reproduce(self) -> str:
@@ -232,7 +232,7 @@ class _Measurements:
     def _downtimes(self) -> list[Downtime[RoundFigures]]:
         """The times without writes, for all experiments."""
         measured = {
-            name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
+            name: [round_figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
         }
         promised = by_experiment(self._verdicts)
         return [
@@ -251,15 +251,15 @@ class _Measurements:
         unknown_checkers = [each.checker for each in self._downtimes if each.verdict == UNKNOWN]
         worst = self._longest_downtime.worst
         if not failed_checkers and (reasons := self._reasons(NOT_TIMED, *untimed_checkers)):
-            raise _Missing(NOT_TIMED, reasons[0])
+            raise _NoValue(NOT_TIMED, reasons[0])
         if not all(one.complete for each in self._downtimes for one in each.rounds):
-            raise _Missing(_NOT_MEASURED, "writes were not back at the end of the round")
+            raise _NoValue(_NOT_MEASURED, "writes were not back at the end of the round")
         if reasons := self._reasons(UNKNOWN, "recording", *unknown_checkers):
-            raise _Missing(_NOT_MEASURED, reasons[0])
+            raise _NoValue(_NOT_MEASURED, reasons[0])
         if worst is None:
-            raise _Missing(_NOT_MEASURED, "no client wrote after the fault")
+            raise _NoValue(_NOT_MEASURED, "no client wrote after the fault")
         if failed_checkers and failed_checkers <= set(self._ignored.values()):
-            raise _Missing(NOT_TIMED, "--slow-machine ignores late times")
+            raise _NoValue(NOT_TIMED, "--slow-machine ignores late times")
         return self._longest_downtime
 
     def _reasons(self, word: str, *checkers: str) -> list[str]:

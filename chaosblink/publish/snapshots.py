@@ -3,8 +3,9 @@
 `recording.snapshot` defines the record. It is made here, because it also holds words of the report.
 
 A promise is a bound that the platform must keep, and its checker measures it in each round (repetition) of an
-experiment. A run's `facts` are its run.json, which `pairs` flattens into dotted names. Its headline is its overall
-verdict, such as KEPT. A rule is a conformance check of the servers' settings, applied before and after each fault.
+experiment. A run's `facts` are its run.json, which `flatten_json` flattens into dotted names. Its headline is its
+overall verdict, such as KEPT. A rule is a conformance check of the servers' settings, applied before and after each
+fault.
 """
 
 from __future__ import annotations
@@ -26,22 +27,25 @@ from chaosblink.recording.files import FIGURES, RUN, VERDICTS, read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.snapshot import WITH_HELD, Experiment, Figure, Snapshot
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, Verdict
-from chaosblink.report import stated_load
-from chaosblink.report.conditions import commit, load, logins_through, pairs, recorded_rates, text
+from chaosblink.report.conditions import chaosblink_commit, login_method
+from chaosblink.report.json_text import flatten_json, json_as_text
 from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary, summarise
+from chaosblink.report.rates import load_parameters, lowest_offered_rate, recorded_rates
 from chaosblink.report.rounds.figures import ExperimentFigures, measure_run
-from chaosblink.report.wording import sentence
+from chaosblink.report.wording import promise_sentence
 from chaosblink.signoff import signature
 
 
-def take(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
+def take_snapshot(
+    run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], summary: Summary
+) -> Snapshot:
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
-    return replace(without_headline(run, verdicts, experiments, faults), verdict=summary.verdict)
+    return replace(snapshot_without_verdict(run, verdicts, experiments, faults), verdict=summary.verdict)
 
 
-def without_headline(
+def snapshot_without_verdict(
     run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], faults: dict[str, FaultRow]
 ) -> Snapshot:
     """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
@@ -60,7 +64,7 @@ def without_headline(
     figures = {
         verdict.key: Figure(
             verdict.experiment,
-            sentence(verdict),
+            promise_sentence(verdict),
             verdict.unit,
             verdict.bound,
             verdict.verdict,
@@ -74,26 +78,26 @@ def without_headline(
     }
     return Snapshot(
         name=run.folder.resolve().name,
-        wall=text(run.facts.get("wall")),
-        seed=text(run.facts.get("seed")),
+        wall=json_as_text(run.facts.get("wall")),
+        seed=json_as_text(run.facts.get("seed")),
         target=run.target,
-        commit=commit(run),
-        versions=dict(pairs(run.facts.get("versions"))),
-        values={name: value for name, value in pairs(run.facts.get("values")) if value != text(None)},
+        commit=chaosblink_commit(run),
+        versions=dict(flatten_json(run.facts.get("versions"))),
+        values={name: value for name, value in flatten_json(run.facts.get("values")) if value != json_as_text(None)},
         live_settings=_live_settings(run, experiments),
-        machine=dict(pairs(run.facts.get("machine"))),
-        experiments={each.name: _experiment(each, faults[each.name]) for each in experiments},
+        machine=dict(flatten_json(run.facts.get("machine"))),
+        experiments={each.name: _experiment_record(each, faults[each.name]) for each in experiments},
         figures=figures,
-        logins_through=logins_through(run),
-        rates=load(run),
+        logins_through=login_method(run),
+        rates=load_parameters(run),
         subject=str(run.facts.get("subject") or ""),
-        offered=stated_load.lowest(recorded_rates(run)),
+        offered=lowest_offered_rate(recorded_rates(run)),
         capacity=_median(each.get("capacity") for each in recorded_rates(run)),
-        rules=_rules(experiments),
+        rules=_rule_statuses(experiments),
     )
 
 
-def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
+def _rule_statuses(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
     """Return `fail` for each rule that failed both before and after a fault, and else `pass` if it ever held."""
     held: set[str] = set()
     failed: set[str] = set()
@@ -108,16 +112,16 @@ def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
 
 def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
     """Return the settings that the servers reported, at the run's start and before each round."""
-    settings = dict(pairs(run.facts.get("settings") or {}))
+    settings = dict(flatten_json(run.facts.get("settings") or {}))
     rounds = [one for experiment in experiments for one in experiment.rounds]
     for one in rounds:
         # A round stores the longest outage that a component's settings allow, with those settings under `inputs`.
-        for name, value in pairs(one.recorded.settings.get("bounds")):
+        for name, value in flatten_json(one.recorded.settings.get("bounds")):
             if ".inputs." in name:
                 settings[name.replace(".inputs.", ".")] = value
         # It also stores the timeouts that the failover had to wait for. Each depends on some settings.
-        for wait in one.course.waits:
-            prefix = f"{one.course.component}."
+        for wait in one.failover.waits:
+            prefix = f"{one.failover.component}."
             settings |= {prefix + name: value for name, value in wait.values.items()}
             without_value = [name for name in wait.settings if prefix + name not in settings]
             if without_value:
@@ -130,7 +134,7 @@ def _measures_outage(name: str) -> bool:
     return get_checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.COMPARISON) or name == "storm_logins"
 
 
-def _experiment(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:
+def _experiment_record(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:
     """Return an experiment's row of the report, and the median state of the machine in the rounds that count."""
     replaced_by_retry = superseded_round_numbers(one.recorded for one in experiment.rounds)
     counting = [one for one in experiment.rounds if one.recorded.number not in replaced_by_retry]
@@ -160,16 +164,16 @@ def snapshot_of(folder: Path) -> Snapshot:
         is_trusted = statement.decision.accepted and not signature.why_untrusted(folder)
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=statement.decision.by if is_trusted else "")
     if (folder / FIGURES).exists():
-        return replace(_upgraded(snapshot.read(folder / FIGURES, Snapshot), folder), signed_by="")
+        return replace(_with_settings_from_run(snapshot.read(folder / FIGURES, Snapshot), folder), signed_by="")
     # The run has no report yet, so its figures come from its recordings.
     check_folder(folder)
     stored = verdicts_of(folder, []) if (folder / VERDICTS).exists() else []
     verdicts = stored or judge(folder)
     run, experiments = measure_run(read_run(folder))
-    return take(run, verdicts, experiments, summarise(run, verdicts, experiments))
+    return take_snapshot(run, verdicts, experiments, summarise(run, verdicts, experiments))
 
 
-def _upgraded(stored: Snapshot, folder: Path) -> Snapshot:
+def _with_settings_from_run(stored: Snapshot, folder: Path) -> Snapshot:
     """Add the servers' settings from run.json, which early releases left out of figures.json."""
     checked = read_object(folder / RUN, {}).get("settings") or {}
-    return replace(stored, live_settings=dict(pairs(checked)) | stored.live_settings)
+    return replace(stored, live_settings=dict(flatten_json(checked)) | stored.live_settings)

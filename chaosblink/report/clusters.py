@@ -21,31 +21,31 @@ from chaosblink.recording.files import JUNIT, PAGE
 from chaosblink.recording.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
 from chaosblink.report.junit import write_suites
 from chaosblink.report.page import write_page
-from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, ConformanceReport, printable
+from chaosblink.report.readiness import COLOURS, FORMAT, VERDICT_BY_STATUS, ConformanceReport, printable
 from chaosblink.system import text_files
 from chaosblink.system.terminal import align_columns
 
-JSON, METRICS = "conformance.json", "conformance.prom"
+JSON_FILE, METRICS_FILE = "conformance.json", "conformance.prom"
 _PREFIX = "chaosblink_conformance"
 _ALL_IS_WELL = re.compile(rf"(?m)^{_PREFIX}_(ready.* 1|exit_code.* 0)\.0\n")
 """Matches the metrics that say that a cluster is ready, or that its exit code is 0."""
 
 
-def withdraw(folder: Path) -> None:
+def remove_earlier_answer(folder: Path) -> None:
     """Remove an earlier answer before a new check begins, so that a killed check cannot leave a stale READY.
 
     The metrics that report trouble stay, so that an alert keeps firing meanwhile.
     """
-    has_answer = any((folder / name).is_file() for name in (JSON, METRICS))
+    has_answer = any((folder / name).is_file() for name in (JSON_FILE, METRICS_FILE))
     if not has_answer or run_facts.exists(folder):  # a chaos run has its own files of these names
         return
-    metrics = folder / METRICS
+    metrics = folder / METRICS_FILE
     kept = ""
     try:
         if metrics.is_file():
             kept = _ALL_IS_WELL.sub("", metrics.read_text(encoding="utf-8", errors="replace"))
             metrics.unlink()  # unlike the rewriting below, this works on a full disk
-        for name in (PAGE, JUNIT, JSON):
+        for name in (PAGE, JUNIT, JSON_FILE):
             (folder / name).unlink(missing_ok=True)
     except OSError as error:
         raise text_files.write_error(folder, error) from None
@@ -53,7 +53,7 @@ def withdraw(folder: Path) -> None:
 
 
 @dataclass(frozen=True)
-class Clusters:
+class ClusterReports:
     """The reports on all clusters, in the order in which they were read."""
 
     every: list[ConformanceReport]
@@ -64,7 +64,7 @@ class Clusters:
 
     @property
     def worst_first(self) -> list[ConformanceReport]:
-        return sorted(self.every, key=lambda each: list(VERDICTS).index(each.status))
+        return sorted(self.every, key=lambda each: list(VERDICT_BY_STATUS).index(each.status))
 
     @property
     def exit_code(self) -> int:
@@ -84,16 +84,16 @@ class Clusters:
         return "\n\n".join(["\n".join([*self._rows(), self.counts]), *details])
 
     def write(self, folder: Path) -> Path:
-        """Write the four files, and return the page. The JSON comes first, because `withdraw` looks for it."""
+        """Write the four files, and return the page. `remove_earlier_answer` looks for the JSON, so it comes first."""
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
             raise text_files.write_error(folder, error) from None
-        text_files.write_text(folder / JSON, json.dumps(self._json_content(), indent=2) + "\n")
+        text_files.write_text(folder / JSON_FILE, json.dumps(self._json_content(), indent=2) + "\n")
         suites = ElementTree.Element("testsuites", name="chaosblink")
         suites.extend(each.suite(among_others=len(self.every) > 1) for each in self.every)
         write_suites(suites, folder)
-        text_files.write_text(folder / METRICS, self._metrics())
+        text_files.write_text(folder / METRICS_FILE, self._metrics())
         # The page groups the rules by the question that they answer, with the standard questions first.
         questions = dict.fromkeys([*QUESTIONS, *(one.question for each in self.every for one in each.results)])
         return write_page(folder, "readiness.html.j2", clusters=self, questions=questions, version=__version__)
@@ -135,7 +135,7 @@ class Clusters:
         # Two clusters may have the same labels. The worse one comes last, so that its values stay.
         for each in sorted(self.every, key=lambda one: (one.exit_code, one.status != PASS)):
             labels = printable(each.cluster), printable(each.source)
-            ready.labels(*labels).set(each.verdict == VERDICTS[PASS])
+            ready.labels(*labels).set(each.verdict == VERDICT_BY_STATUS[PASS])
             code.labels(*labels).set(each.exit_code)
             began.labels(*labels).set(int(each.began.timestamp()))
             for result in (one for one in each.results if one.status in (PASS, FAIL, UNKNOWN)):

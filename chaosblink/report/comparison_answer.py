@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from chaosblink.recording.snapshot import epoch_seconds
 from chaosblink.recording.verdicts import FAIL, PASS, UNKNOWN
-from chaosblink.report.conditions import moment
+from chaosblink.report.json_text import format_time
 from chaosblink.report.wording import counted
 from chaosblink.signoff import figure_change
 from chaosblink.signoff.comparison import Comparison, recommended_rounds
@@ -53,13 +53,13 @@ class ComparisonAnswer:
         return {NOT_WORSE: PASS, WORSE: FAIL, CANNOT_TELL: UNKNOWN}[self.word]
 
 
-def answer(compared: Comparison, *, partial: bool = False, few_rounds: bool = False) -> ComparisonAnswer:
+def answer_comparison(compared: Comparison, *, partial: bool = False, few_rounds: bool = False) -> ComparisonAnswer:
     """Return the answer. `partial` accepts that experiments were left out, and `few_rounds` too few rounds."""
     if compared.of(NEWLY_BROKEN, figure_change.WORSE):
-        return ComparisonAnswer(WORSE, regressions(compared))
-    if unsure := doubt(compared, partial=partial, few_rounds=few_rounds):
+        return ComparisonAnswer(WORSE, describe_regressions(compared))
+    if unsure := cannot_tell_answer(compared, partial=partial, few_rounds=few_rounds):
         return unsure
-    reason = f"no figure got worse {_since(compared)}"
+    reason = f"no figure got worse {_since_baseline(compared)}"
     if compared.of(TOO_FEW_ROUNDS):
         reason += ", as far as so few rounds can show"
     if better := compared.of(BETTER):
@@ -67,7 +67,7 @@ def answer(compared: Comparison, *, partial: bool = False, few_rounds: bool = Fa
     return ComparisonAnswer(NOT_WORSE, f"{reason}.")
 
 
-def regressions(compared: Comparison) -> str:
+def describe_regressions(compared: Comparison) -> str:
     """Count what is worse, in one sentence."""
     worse = compared.of(figure_change.WORSE)
     clauses = []
@@ -79,10 +79,10 @@ def regressions(compared: Comparison) -> str:
         clauses.append(f"{counted(checks, 'check')} stopped passing")
     last = clauses.pop()
     listed = f"{', '.join(clauses)} and {last}" if clauses else last
-    return f"{listed} {_since(compared)}."
+    return f"{listed} {_since_baseline(compared)}."
 
 
-def doubt(compared: Comparison, *, partial: bool, few_rounds: bool) -> ComparisonAnswer | None:
+def cannot_tell_answer(compared: Comparison, *, partial: bool, few_rounds: bool) -> ComparisonAnswer | None:
     """Return CANNOT TELL if a regression may have been missed; None if it would have shown."""
     baseline = baseline_name(compared)
     if compared.refused:
@@ -127,7 +127,7 @@ def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
         which = "the old run"
     else:
         which = "both runs"
-    reason = f"there are too few rounds to rule out a slowdown {_since(compared)}."
+    reason = f"there are too few rounds to rule out a slowdown {_since_baseline(compared)}."
     if suspects := sum(change.suspect for change in short):  # these are higher in every round
         reason += f" {counted(suspects, 'figure')} {'is' if suspects == 1 else 'are'} suspect."
     return ComparisonAnswer(
@@ -137,20 +137,20 @@ def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
 
 def baseline_name(compared: Comparison) -> str:
     """Return words such as `the signed run of 5 January 2027, 18:13 UTC`."""
-    if _is_later(compared):
+    if _baseline_is_later(compared):
         which = "later"
     elif compared.old.signed_by:
         which = "signed"
     else:
         which = "earlier"
-    return f"the {which} run of {moment(compared.old.wall)}"
+    return f"the {which} run of {format_time(compared.old.wall)}"
 
 
-def _since(compared: Comparison) -> str:
-    return f"{'compared with' if _is_later(compared) else 'since'} {baseline_name(compared)}"
+def _since_baseline(compared: Comparison) -> str:
+    return f"{'compared with' if _baseline_is_later(compared) else 'since'} {baseline_name(compared)}"
 
 
-def _is_later(compared: Comparison) -> bool:
+def _baseline_is_later(compared: Comparison) -> bool:
     """Return whether the baseline ran after the run that is compared with it."""
     # `epoch_seconds` is 0 if the start was not recorded.
     return epoch_seconds(compared.old.wall) > epoch_seconds(compared.new.wall) > 0

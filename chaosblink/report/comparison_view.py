@@ -16,7 +16,7 @@ from statistics import median
 from chaosblink.judgement.checkers.facts import format_duration, join_names
 from chaosblink.recording.snapshot import WITHOUT_HELD, Figure
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL
-from chaosblink.report.wording import NO_FIGURE, amount, counted
+from chaosblink.report.wording import NO_FIGURE, counted, format_amount
 from chaosblink.signoff.comparison import Comparison
 from chaosblink.signoff.figure_change import (
     BETTER,
@@ -36,14 +36,14 @@ SUSPECT = "suspect"
 """The word for a figure that has too few rounds, although each new one is above every old one."""
 _ABOUT_HELD = "These outages count only failed requests, because the baseline ignored those that only had to wait."
 _ABOUT_SUSPECTS = "A suspect figure is higher in every round. With so few rounds, that may be chance."
-_NOTABLE = (NEWLY_BROKEN, WORSE, SUSPECT, NOT_COMPARABLE, BETTER)
+_NOTABLE_WORDS = (NEWLY_BROKEN, WORSE, SUSPECT, NOT_COMPARABLE, BETTER)
 """The words of the rows that a summary shows, worst first."""
-_ORDER = (*_NOTABLE, NEW, NOT_RUN, TOO_FEW_ROUNDS, NO_CHANGE)
+_WORDS_WORST_FIRST = (*_NOTABLE_WORDS, NEW, NOT_RUN, TOO_FEW_ROUNDS, NO_CHANGE)
 _WHOLE_RUN = ""
 """The experiment of a figure that is about the whole run."""
-_IN_SUMMARY = 3
+_MAX_SUMMARY_ROWS = 3
 """The most rows that a run's summary shows."""
-_DIFFERENCES = 25
+_MAX_DIFFERENCES = 25
 """The most differences that `compare` shows without `--all`."""
 
 
@@ -86,7 +86,7 @@ class ChangeRow:
         return f"{heading}: {details}." if details else f"{heading}."
 
 
-def rows(compared: Comparison) -> list[ChangeRow]:
+def change_rows(compared: Comparison) -> list[ChangeRow]:
     """Return each figure that was tested or has changed, worst first. An experiment of only one run is one row."""
     in_one_run = compared.old.judged_experiments ^ compared.new.judged_experiments
     in_one_run.discard(_WHOLE_RUN)
@@ -98,11 +98,11 @@ def rows(compared: Comparison) -> list[ChangeRow]:
         if figure and figure.experiment in in_one_run and change.word != NEWLY_BROKEN:
             by_key.setdefault(figure.experiment, _experiment_row(compared, figure.experiment, change))
         else:
-            by_key[change.key] = _row(compared, change)
+            by_key[change.key] = _figure_row(compared, change)
     return list(by_key.values())
 
 
-def _word(change: Change) -> str:
+def _shown_word(change: Change) -> str:
     return SUSPECT if change.word == TOO_FEW_ROUNDS and change.suspect else change.word
 
 
@@ -112,10 +112,10 @@ def _urgency(change: Change) -> tuple[int, bool, float]:
     share = 0.0
     if change.old and change.ranked:
         share = abs(change.ranked.shift) / max(median(change.old.measured_values), 1)
-    return _ORDER.index(_word(change)), not lost_data, -share
+    return _WORDS_WORST_FIRST.index(_shown_word(change)), not lost_data, -share
 
 
-def _title(compared: Comparison, experiment: str) -> str:
+def _experiment_title(compared: Comparison, experiment: str) -> str:
     """Return an experiment's name for a reader."""
     if recorded := (compared.old.experiments | compared.new.experiments).get(experiment):
         return recorded.title or experiment
@@ -126,68 +126,74 @@ def _experiment_row(compared: Comparison, experiment: str, change: Change) -> Ch
     """Return the one row of an experiment that only one run has; `change` is its most urgent one."""
     broken = sum(each.experiment == experiment and each.verdict == FAIL for each in compared.new.figures.values())
     why = f"{broken} broken" if broken else change.why
-    return ChangeRow(change.word, experiment, _title(compared, experiment), "All promises", why)
+    return ChangeRow(change.word, experiment, _experiment_title(compared, experiment), "All promises", why)
 
 
-def _row(compared: Comparison, change: Change) -> ChangeRow:
+def _figure_row(compared: Comparison, change: Change) -> ChangeRow:
     """Return a change's row, with the figures and the statistics if it has any."""
     old, new, test = change.old, change.new, change.ranked
     figure = new or old
     if not figure:  # a condition of the runs has changed, such as their rates
-        return ChangeRow(change.word, change.key, _title(compared, _WHOLE_RUN), f"The {change.key}", change.why)
+        return ChangeRow(
+            change.word, change.key, _experiment_title(compared, _WHOLE_RUN), f"The {change.key}", change.why
+        )
     why = "" if change.word == NEWLY_BROKEN else change.why  # the word says it all
-    row = ChangeRow(_word(change), change.key, _title(compared, figure.experiment), figure.sentence, why)
+    row = ChangeRow(
+        _shown_word(change), change.key, _experiment_title(compared, figure.experiment), figure.sentence, why
+    )
     if not old or not new:
         return row
     if not old.measured_values and not new.measured_values:
         return row
-    row = replace(row, worst=f"{_worst(old)} → {_worst(new)}", median=f"{_median(old)} → {_median(new)}")
+    row = replace(
+        row, worst=f"{_worst_text(old)} → {_worst_text(new)}", median=f"{_median_text(old)} → {_median_text(new)}"
+    )
     is_count = not figure.unit.startswith(("ms", "%"))
     if is_count:
         row = replace(row, counted=figure.unit)
     if not test or change.p is None:
         return row
-    shift = f"{'-' if test.shift < 0 else '+'}{quantity(abs(test.shift), figure)}"
+    shift = f"{'-' if test.shift < 0 else '+'}{format_value(abs(test.shift), figure)}"
     p = "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"
     rounds = f"{counted(len(old.measured_values), 'round')} before, {len(new.measured_values)} now"
     return replace(row, statistics=f"{rounds}: shift {shift} (p {p}, Cliff's delta {test.delta:+.2f})")
 
 
-def quantity(value: float | None, figure: Figure) -> str:
+def format_value(value: float | None, figure: Figure) -> str:
     """Write one of a figure's values. A count gets no unit, because those are long."""
     if value is not None and figure.is_in_ms:
         return format_duration(value)
-    return amount(value, "%" if figure.unit.startswith("%") else "")
+    return format_amount(value, "%" if figure.unit.startswith("%") else "")
 
 
-def _median(figure: Figure) -> str:
-    return quantity(median(figure.measured_values), figure) if figure.measured_values else NO_FIGURE
+def _median_text(figure: Figure) -> str:
+    return format_value(median(figure.measured_values), figure) if figure.measured_values else NO_FIGURE
 
 
-def _worst(figure: Figure) -> str:
+def _worst_text(figure: Figure) -> str:
     """Return the worst round; one without a figure, such as a service that never came back, is the worst of all."""
     if not figure.rounds:
         return NO_FIGURE
-    return "not measured" if None in figure.rounds else quantity(max(figure.measured_values), figure)
+    return "not measured" if None in figure.rounds else format_value(max(figure.measured_values), figure)
 
 
-def headlines(compared: Comparison) -> str:
+def describe_verdicts(compared: Comparison) -> str:
     """Say the verdict of both runs."""
     return f"The verdict was {compared.old.word} for the baseline, and is {compared.new.word} for this run."
 
 
-def notes(compared: Comparison) -> list[str]:
+def explanatory_notes(compared: Comparison) -> list[str]:
     """Return what a reader must know to understand the rows."""
-    shown = [change for change in compared.changes if _word(change) in _NOTABLE]
+    shown = [change for change in compared.changes if _shown_word(change) in _NOTABLE_WORDS]
     needed = []
-    if any(_word(change) == SUSPECT for change in shown):
+    if any(_shown_word(change) == SUSPECT for change in shown):
         needed.append(_ABOUT_SUSPECTS)
     if any(change.new and change.new.outage_rule == WITHOUT_HELD for change in shown):
         needed.append(_ABOUT_HELD)
     return needed
 
 
-def method(compared: Comparison) -> str:
+def describe_method(compared: Comparison) -> str:
     """Say how the figures were compared."""
     return (
         f"Each figure that varies ({compared.tested} here) gets a Mann-Whitney rank test, with Holm's correction. "
@@ -198,19 +204,19 @@ def method(compared: Comparison) -> str:
     )
 
 
-def summary_lines(compared: Comparison, most: int | None = _IN_SUMMARY) -> list[str]:
+def summary_lines(compared: Comparison, most: int | None = _MAX_SUMMARY_ROWS) -> list[str]:
     """Return one line for each of the worst changes, and count the rest."""
-    notable = [row.line for row in rows(compared) if row.word in _NOTABLE]
+    notable = [row.line for row in change_rows(compared) if row.word in _NOTABLE_WORDS]
     shown = notable[:most]
     if more := len(notable) - len(shown):
         shown.append(f"The report has {counted(more, 'more change')}.")
     return shown
 
 
-def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
+def terminal_lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
     """Yield what `compare` prints below its answer. `everything` adds the unchanged figures and the statistics."""
-    yield headlines(compared)
-    shown = [row for row in rows(compared) if everything or row.has_changed]
+    yield describe_verdicts(compared)
+    shown = [row for row in change_rows(compared) if everything or row.has_changed]
     for word, alike in groupby(shown, key=lambda row: row.word):
         yield from ("", f"{word.capitalize()}:")
         for fault, of_fault in groupby(alike, key=lambda row: row.fault):
@@ -219,19 +225,19 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
                 details = [row.figures, row.why, *([row.key, row.statistics] if everything else [])]
                 yield f"    “{row.sentence}”"
                 yield from (f"      {text}" for text in details if text)
-    for note in notes(compared):
+    for note in explanatory_notes(compared):
         yield from ("", note)
     differences = [f"  {name}: {old} → {new}" for name, old, new in compared.differences()]
-    if len(differences) > _DIFFERENCES and not everything:
-        differences[_DIFFERENCES:] = [f"  and {len(differences) - _DIFFERENCES} more: --all lists them"]
+    if len(differences) > _MAX_DIFFERENCES and not everything:
+        differences[_MAX_DIFFERENCES:] = [f"  and {len(differences) - _MAX_DIFFERENCES} more: --all lists them"]
     yield ""
-    yield "Versions and configuration:" if differences else no_difference(compared)
+    yield "Versions and configuration:" if differences else describe_no_difference(compared)
     yield from differences
     if everything and compared.tested:
-        yield from ("", method(compared))
+        yield from ("", describe_method(compared))
 
 
-def no_difference(compared: Comparison) -> str:
+def describe_no_difference(compared: Comparison) -> str:
     """Say that no version or setting differs."""
     if only_one := compared.old.live_settings.keys() ^ compared.new.live_settings.keys():
         return f"No version or setting differs, but only one run recorded {join_names(sorted(only_one))}."

@@ -18,13 +18,15 @@ from chaosblink.recording.round_folder import load
 from chaosblink.recording.verdicts import OWN_TESTS_LABEL, Verdict
 from chaosblink.report import offered, served, tables
 from chaosblink.report.graphs import chart_round, chart_rounds
+from chaosblink.report.graphs.latency import latency_graph
+from chaosblink.report.graphs.time_series import time_axis_of
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.rounds.outages import service_outages
-from chaosblink.report.wording import View, anchor, counts
+from chaosblink.report.wording import TemplateValues, html_id, verdict_counts
 from chaosblink.system import plugins
 
 
-def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> View:
+def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> TemplateValues:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
     rounds = experiment.rounds
     own_verdicts = [each for each in verdicts if each.experiment == experiment.name]
@@ -33,21 +35,21 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> V
     worst_outage = max(outages, key=lambda each: (each.outage.down_at_end, each.outage.ms), default=None)
     worst_round = worst_outage.round if worst_outage else max(rounds, key=RoundFigures.worst_ms, default=None)
     return {
-        "anchor": anchor(experiment.name),
+        "anchor": html_id(experiment.name),
         "title": experiment.title,
-        "counts": counts([each for each in own_verdicts if each.component != OWN_TESTS_LABEL]),
+        "counts": verdict_counts([each for each in own_verdicts if each.component != OWN_TESTS_LABEL]),
         "done": _what_was_done(experiment),
         "maintenance": worst_round and worst_round.maintenance,
         "problems": [f"{figures.name}: {problem}" for figures in rounds for problem in _problems(figures)],
-        "graph": chart_rounds.outages(outages),
-        "stages": tables.by_stage(rounds),
-        "rounds": tables.by_round(rounds, outages),
-        "machine": tables.by_machine(rounds),
+        "graph": chart_rounds.outages_graph(outages),
+        "stages": tables.triggers_table(rounds),
+        "rounds": tables.rounds_table(rounds, outages),
+        "machine": tables.machine_table(rounds),
         "folder": f"{experiment.name}/",
-        "service": served.rows((figures.name, served.over_rounds([figures.served])) for figures in rounds),
-        "stores": tables.by_store(rounds),
-        "longest": _in_full(worst_round) if worst_round and worst_round.paths else None,
-        "paths": tables.by_path(rounds),
+        "service": served.table_rows((figures.name, served.combine_rounds([figures.served])) for figures in rounds),
+        "stores": tables.stores_table(rounds),
+        "longest": _round_in_full(worst_round) if worst_round and worst_round.paths else None,
+        "paths": tables.clients_table(rounds),
     }
 
 
@@ -98,19 +100,19 @@ def _last_line(exception: Any) -> str:
     return str(next((line for line in reversed(lines) if str(line).strip()), "")).strip()
 
 
-def _in_full(figures: RoundFigures) -> View:
+def _round_in_full(figures: RoundFigures) -> TemplateValues:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
     recorded = since_first_success(load(figures.recorded.folder))
     values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
-    if (window := chart_round.window(recorded, figures.redundant_ms)) is None:
+    if (window := time_axis_of(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}
     in_focus = [path.path for path in figures.paths if path.focus or path.path == LOGIN_PATH]
     graphs = [
-        chart_round.lanes(recorded, window, in_focus),
-        *(chart_round.latency(recorded, window, path) for path in in_focus),
-        offered.requests(recorded, window),
+        chart_round.downtime_graph(recorded, window, in_focus),
+        *(latency_graph(recorded, window, path) for path in in_focus),
+        offered.requests_graph(recorded, window),
         *(draw(recorded, window) for draw in plugins.load_all("charts").values()),
-        chart_round.cpu(recorded, window),
-        chart_round.machine(recorded, window),
+        chart_round.cpu_graph(recorded, window),
+        chart_round.slowness_graph(recorded, window),
     ]
     return values | {"graphs": list(filter(None, graphs))}

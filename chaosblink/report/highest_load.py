@@ -1,16 +1,16 @@
 """Words, stores and compares the result of `run --find-load`: the highest load at which a fault is survived.
 
-A search runs one experiment at several loads. Each of these runs is a `Step`, and has its own folder and report. A load
-is survived if the platform keeps every promise, such as a bound on the outage. A verdict is `not timed` if our machine
-was too slow to judge. A path is a route of the user's application that the load generator calls, as it does the login.
+A search runs one experiment at several loads. Each of these runs is a `LoadStep`, and has its own folder and report. A
+load is survived if the platform keeps every promise, such as a bound on the outage. A verdict is `not timed` if our
+machine was too slow to judge. A path is a route of the user's application that the load generator calls, as it does the
+login.
 """
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import msgspec
@@ -27,28 +27,13 @@ from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.recording.files import HIGHEST_LOAD
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
-from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.page import write_page
-from chaosblink.report.wording import WORDS
 from chaosblink.signoff.run_regressions import COLLAPSED_SHARE
-from chaosblink.system import text_files
 
 KEPT = PASS
-_LOOKS = {
-    PASS: Look("ok", shape="square"),
-    FAIL: Look("fail", shape="cross"),
-    NOT_TIMED: Look("unknown", shape="diamond"),
-    UNKNOWN: Look("unknown", shape="ring"),
-}
-_NEVER = Look("fail", shape="triangle")
-_PROMISE = Look("ink", "4 3")
-"""The chart's mark for a step that did not recover, and its dashed line for the promised time."""
-_PLOT_HEIGHT, _LEFT_MARGIN = 220, 44
-"""The chart's size, in SVG units."""
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class LoadStep:
     """One run at `load` requests a second, with its worst verdict and the reason for it."""
 
     load: float
@@ -81,7 +66,7 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True)
-class Search:
+class LoadSearch:
     """A search. `shares_cores` is None if it is unknown whether the servers ran on the generator's `cores`."""
 
     experiment: str
@@ -90,7 +75,7 @@ class Search:
     """The requests a second that the platform serves without a fault."""
     cores: float
     shares_cores: bool | None
-    steps: list[Step] = field(default_factory=list)
+    steps: list[LoadStep] = field(default_factory=list)
     finished: bool = False
 
     @property
@@ -130,12 +115,12 @@ class Search:
             yield "The search was cut short."
 
 
-def folder_of(load: float) -> str:
+def folder_name(load: float) -> str:
     """Return the name of a step's run folder."""
     return f"load-{load:g}"
 
 
-def step_of(folder: Path, load: float, unwell: str) -> Step:
+def read_step(folder: Path, load: float, unwell: str) -> LoadStep:
     """Return what a judged run shows about its load. `unwell` says what was still wrong after the load had ended."""
     run = read_run(folder)
     verdicts = verdicts_of(folder, [])
@@ -146,10 +131,10 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
         experiment="", promise="", sentence="No promise was judged", verdict=UNKNOWN, why="see the run's report"
     )
     worst = min(counting, key=lambda each: DISPLAY_ORDER.index(each.verdict), default=nothing_judged)
-    on_outages = [each for each in verdicts if each.checker == "outage" and any(map(_is_loaded, each.terms.paths))]
+    on_outages = [each for each in verdicts if each.checker == "outage" and any(map(_is_under_load, each.terms.paths))]
     recoveries_s = _recoveries_s(run, on_outages)
     longest_s = max(recoveries_s, default=math.inf)
-    return Step(
+    return LoadStep(
         load=load,
         verdict=worst.verdict,
         recovery_s=None if math.isinf(longest_s) else round(longest_s, 1),
@@ -175,41 +160,34 @@ def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
     return recoveries_s
 
 
-def _is_loaded(path: str) -> bool:
+def _is_under_load(path: str) -> bool:
     """Return whether the search's load goes to this path."""
     return path == LOGIN_PATH or path.startswith(USER_PATH_PREFIX)
 
 
 def _recovery_s(recorded: Round) -> float:
     """Return the longest outage of a path under load; infinity if one did not end, or there is no such path."""
-    users = [each for path in filter(_is_loaded, recorded.clients) for each in recorded.clients_for(path)]
+    users = [each for path in filter(_is_under_load, recorded.clients) for each in recorded.clients_for(path)]
     outages = [outage_of(each, recorded.fault_at) for each in users]
     return max((each.ms / 1000 if each.ended else math.inf for each in outages), default=math.inf)
 
 
-def is_in(folder: Path) -> bool:
+def is_search_folder(folder: Path) -> bool:
     """Return whether a folder is that of a search."""
     return (folder / HIGHEST_LOAD).exists()
 
 
-def read(folder: Path) -> Search:
+def read_search(folder: Path) -> LoadSearch:
     """Return the search in a folder; PlatformError if it has none."""
     try:
-        return msgspec.json.decode((folder / HIGHEST_LOAD).read_bytes(), type=Search)
+        return msgspec.json.decode((folder / HIGHEST_LOAD).read_bytes(), type=LoadSearch)
     except (OSError, msgspec.DecodeError):
         raise PlatformError(
             f"{folder} has no usable {HIGHEST_LOAD}: name a folder of `chaosblink run --find-load`"
         ) from None
 
 
-def write(folder: Path, search: Search) -> Path:
-    """Write the figures and the page, and return the page."""
-    content = {"format": text_files.FORMAT_VERSION, "highest": search.highest, **asdict(search)}
-    text_files.write_text(folder / HIGHEST_LOAD, json.dumps(content, indent=1))
-    return write_page(folder, "highest_load.html.j2", search=search, figure=_chart(search), folder_of=folder_of)
-
-
-def compared(old: Search, new: Search) -> tuple[list[str], bool]:
+def compare_searches(old: LoadSearch, new: LoadSearch) -> tuple[list[str], bool]:
     """Return lines on two searches, and whether the new one is worse."""
     if (old.experiment, old.cores) != (new.experiment, new.cores):
         ran = " and ".join(f"{each.experiment} on {each.cores:g} cores" for each in (old, new))
@@ -223,7 +201,7 @@ def compared(old: Search, new: Search) -> tuple[list[str], bool]:
     return [f"Before: {' '.join(old.sentences())}", f"Now: {' '.join(new.sentences())}", verdict], bool(worse)
 
 
-def _regressions(old: Search, new: Search) -> Iterator[str]:
+def _regressions(old: LoadSearch, new: LoadSearch) -> Iterator[str]:
     """Yield a clause for each way in which the new search is worse."""
     old_loss_at = _lowest_load_with_loss(old)
     new_loss_at = _lowest_load_with_loss(new)
@@ -239,38 +217,5 @@ def _regressions(old: Search, new: Search) -> Iterator[str]:
         yield "it now stays unwell after the load has ended"
 
 
-def _lowest_load_with_loss(search: Search) -> float:
+def _lowest_load_with_loss(search: LoadSearch) -> float:
     return min((each.load for each in search.steps if each.lost_data), default=math.inf)
-
-
-def _chart(search: Search) -> Figure:
-    """Return the chart of the recovery time against the load. Steps that never recovered stand at its top."""
-    steps = sorted((each for each in search.steps if each.injected), key=lambda each: each.load)
-    timed = [(each.load, each.recovery_s, each.verdict) for each in steps if each.recovery_s is not None]
-    never = [each.load for each in steps if each.recovery_s is None]
-    promised = max((each.promised_s or 0 for each in search.steps), default=0)
-    longest = 1.2 * max(1, promised, *(seconds for _, seconds, _ in timed))  # with room above the marks
-    looks = {WORDS[verdict]: _LOOKS[verdict] for _, _, verdict in timed}
-    if never:
-        looks["did not recover"] = _NEVER
-    if promised:
-        looks[f"promised: {promised:g} s"] = _PROMISE
-
-    def draw(canvas: Canvas) -> None:
-        canvas.legend(looks)
-        top, bottom = canvas.take(_PLOT_HEIGHT)
-        tick_s = round_step(longest, 4)
-        axis_end_s = tick_s * math.ceil(longest / tick_s)
-        x = Scale(0, search.capacity, _LEFT_MARGIN, canvas.right)
-        y = Scale(0, axis_end_s, bottom, top)
-        canvas.y_axis(y, x.start)
-        canvas.x_axis(x, "requests a second, up to the capacity")
-        if promised:
-            canvas.line([(x.start, y(promised)), (x.end, y(promised))], _PROMISE, 1.5)
-        canvas.line([(x(load), y(seconds)) for load, seconds, _ in timed], Look("muted"))
-        for load, seconds, verdict in timed:
-            canvas.marks([(x(load), y(seconds))], _LOOKS[verdict])
-        canvas.marks([(x(load), top) for load in never], _NEVER)
-
-    note = "Seconds without logins or without a path of your application, in the worst round."
-    return chart("Recovery time against the load", " ".join(search.sentences()), draw, note)

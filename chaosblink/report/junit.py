@@ -22,16 +22,16 @@ from chaosblink.recording import run_facts
 from chaosblink.recording.files import JUNIT, ROUND, TIMELINE, read_object
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import outcome_words
-from chaosblink.report.conditions import tested
-from chaosblink.report.wording import amount, sentence
+from chaosblink.report.conditions import tested_phrase
+from chaosblink.report.wording import format_amount, promise_sentence
 from chaosblink.system import text_files
 
-RUN = "run"
+RUN_SUITE = "run"
 """The name of the cases about the run itself."""
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
-def junit(run: Path, outcome: Outcome | None = None) -> Path:
+def write_junit(run: Path, outcome: Outcome | None = None) -> Path:
     """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
     outcome = outcome or decide(run)
     facts = run_facts.read(run)
@@ -41,17 +41,17 @@ def junit(run: Path, outcome: Outcome | None = None) -> Path:
     suites = ElementTree.Element("testsuites", name="chaosblink")
     by_experiment: dict[str, list[Verdict]] = {}
     for verdict in outcome.verdicts:
-        named = replace(verdict, sentence=names.get(verdict.promise) or sentence(verdict))
-        by_experiment.setdefault(verdict.experiment or RUN, []).append(named)
+        named = replace(verdict, sentence=names.get(verdict.promise) or promise_sentence(verdict))
+        by_experiment.setdefault(verdict.experiment or RUN_SUITE, []).append(named)
     for experiment, members in by_experiment.items():
         # An experiment's rounds serve all its promises at once, so those share its time equally.
         judged = sum(verdict.verdict != NOT_RUN for verdict in members)
-        share_s = _seconds(run, experiment) / max(1, judged)
+        share_s = _duration_s(run, experiment) / max(1, judged)
         suite = ElementTree.SubElement(suites, "testsuite", name=xml_text(experiment))
-        if what_was_tested := tested(facts):
+        if what_was_tested := tested_phrase(facts):
             properties = ElementTree.SubElement(suite, "properties")
             ElementTree.SubElement(properties, "property", name="tested", value=what_was_tested)
-        suite.extend([_case(experiment, verdict, share_s, outcome) for verdict in members])
+        suite.extend([_test_case(experiment, verdict, share_s, outcome) for verdict in members])
     return write_suites(suites, run)
 
 
@@ -68,7 +68,7 @@ def write_suites(suites: ElementTree.Element, run: Path) -> Path:
     return run / JUNIT
 
 
-def _case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -> ElementTree.Element:
+def _test_case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -> ElementTree.Element:
     """Return a verdict's case. Its time is `share_s`, unless it is a test that was timed by itself."""
     seconds = share_s if verdict.seconds is None else verdict.seconds
     word = verdict.verdict
@@ -83,7 +83,7 @@ def _case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -
         text = xml_text(f"{message}\n{cause}{_details(verdict)}")
         ElementTree.SubElement(case, "failure", type=word, message=message).text = text
     elif verdict.key in outcome.let_pass:
-        message = xml_text(f"{outcome_words.excuses(outcome)[verdict.key]}: {word}: {why}")
+        message = xml_text(f"{outcome_words.excuses_by_promise(outcome)[verdict.key]}: {word}: {why}")
         ElementTree.SubElement(case, "skipped", message=message).text = xml_text(f"{message}\n{_details(verdict)}")
     elif word == NOT_RUN:
         ElementTree.SubElement(case, "skipped", message=why).text = why
@@ -92,15 +92,15 @@ def _case(experiment: str, verdict: Verdict, share_s: float, outcome: Outcome) -
     return case
 
 
-def _seconds(run: Path, experiment: str) -> float:
+def _duration_s(run: Path, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
     if experiment == CONFORMANCE_LABEL:
         duration_s = run_facts.read_as_stored(run).get("duration_s")
         return float(duration_s) if isinstance(duration_s, int | float) else 0
-    return sum(map(_seconds_of_round, (run / experiment).glob("round-*")))
+    return sum(map(_round_duration_s, (run / experiment).glob("round-*")))
 
 
-def _seconds_of_round(folder: Path) -> float:
+def _round_duration_s(folder: Path) -> float:
     """Return the time from a round's start to its last event; 0 if either is unknown."""
     began = read_object(folder / ROUND, problems={}).get("monotonic_ns")
     try:
@@ -119,10 +119,10 @@ def _details(verdict: Verdict) -> str:
     rounds = None if has_no_rounds else measured.rounds
     lines = [
         f"promise: {verdict.promise}",
-        f"bound: {amount(verdict.bound, unit)}",
-        f"configured bound: {amount(verdict.configured_bound, unit)}",
-        f"measured: median {amount(measured.median, unit)}, max {amount(measured.max, unit)}, "
-        f"n {amount(measured.n)}, rounds {rounds}",
+        f"bound: {format_amount(verdict.bound, unit)}",
+        f"configured bound: {format_amount(verdict.configured_bound, unit)}",
+        f"measured: median {format_amount(measured.median, unit)}, max {format_amount(measured.max, unit)}, "
+        f"n {format_amount(measured.n)}, rounds {rounds}",
         f"evidence: {', '.join(verdict.evidence)}",
         f"reproduce: {verdict.reproduce or 'no command given'}",
     ]

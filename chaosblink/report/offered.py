@@ -13,15 +13,15 @@ from statistics import fmean
 
 from chaosblink.history import LOCUST_PATH, USER_PATH_PREFIX, Operation
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.graphs.canvas import Figure, Look, chart
-from chaosblink.report.graphs.chart_round import Window, binned, lines
+from chaosblink.report.graphs.canvas import Graph, Style, render_graph
+from chaosblink.report.graphs.time_series import TimeAxis, draw_time_series, group_into_bins
 
 BIN_S = 2
 """The seconds over which requests are counted for one point."""
-_LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}
+_STYLES = {"offered": Style("ink", "4 3"), "sent": Style("line2", "2 2"), "served": Style("ok")}
 
 
-def requests(recorded: Round, view: Window) -> Figure | None:
+def requests_graph(recorded: Round, view: TimeAxis) -> Graph | None:
     """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
     clients = [
         client for path, client in recorded.clients.items() if path == LOCUST_PATH or path.startswith(USER_PATH_PREFIX)
@@ -32,26 +32,32 @@ def requests(recorded: Round, view: Window) -> Figure | None:
     bin_middles = [(index + 0.5) * BIN_S for index in range(int(view.start / BIN_S), int(view.end / BIN_S))]
     served_at = [op.end for op in operations if op.outcome == "ok"]
     curves = {
-        "offered": _offered(recorded, operations, bin_middles, view.t0),
-        "served": _per_second(served_at, view.t0),
+        "offered": _offered_per_second(recorded, operations, bin_middles, view.t0),
+        "served": _count_per_second(served_at, view.t0),
     }
     note = "Requests a second. A request is served if it succeeds within its limit."
     if recorded.arrivals:
-        curves["sent"] = _per_second((op.start for op in operations), view.t0)
+        curves["sent"] = _count_per_second((op.start for op in operations), view.t0)
         note += " A login that fails sends fewer requests than were offered, and its retries send more."
 
     rows = [{"at": at, "name": name, "rate": curve.get(at, 0)} for name, curve in curves.items() for at in bin_middles]
-    looks = {name: _LOOKS[name] for name in curves}
+    looks = {name: _STYLES[name] for name in curves}
     summary = f"{len(served_at):,} of {len(operations):,} requests were served"
-    return chart("Offered and served requests", summary, lambda canvas: lines(canvas, view, rows, "rate", looks), note)
+    return render_graph(
+        "Offered and served requests", summary, lambda canvas: draw_time_series(canvas, view, rows, "rate", looks), note
+    )
 
 
-def _offered(recorded: Round, operations: list[Operation], bin_middles: list[float], t0: int) -> dict[float, float]:
+def _offered_per_second(
+    recorded: Round, operations: list[Operation], bin_middles: list[float], t0: int
+) -> dict[float, float]:
     """Return the planned requests a second, by the middle of each bin."""
     if not recorded.arrivals:
-        return _per_second((op.due for op in operations), t0)
-    offered = _per_second((op.due for op in operations if op.path != LOCUST_PATH), t0)
-    rates_by_bin = dict(binned(((arrival.due, arrival.rate) for arrival in recorded.arrivals), t0, BIN_S * 1000))
+        return _count_per_second((op.due for op in operations), t0)
+    offered = _count_per_second((op.due for op in operations if op.path != LOCUST_PATH), t0)
+    rates_by_bin = dict(
+        group_into_bins(((arrival.due, arrival.rate) for arrival in recorded.arrivals), t0, BIN_S * 1000)
+    )
     rate = recorded.arrivals[0].rate
     for at in bin_middles:
         rate = fmean(rates_by_bin.get(at, [rate]))  # a bin without an arrival keeps the previous rate
@@ -59,7 +65,7 @@ def _offered(recorded: Round, operations: list[Operation], bin_middles: list[flo
     return offered
 
 
-def _per_second(moments: Iterable[int], t0: int) -> dict[float, float]:
+def _count_per_second(moments: Iterable[int], t0: int) -> dict[float, float]:
     """Return how many of these moments (ns) fall into a second, by the middle of each bin."""
-    bins = binned(((moment, 1) for moment in moments), t0, BIN_S * 1000)
+    bins = group_into_bins(((moment, 1) for moment in moments), t0, BIN_S * 1000)
     return {middle: len(in_bin) / BIN_S for middle, in_bin in bins}

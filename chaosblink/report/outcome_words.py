@@ -6,15 +6,23 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+from chaosblink.judgement import run_promises
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.deciding.ceilings import CeilingComparison, Excess, counts_clients, is_duration
 from chaosblink.judgement.deciding.known import Match, entries_about
 from chaosblink.judgement.deciding.outcome import RUN_IS_JUDGED_ID, Grounds, Outcome
 from chaosblink.judgement.deciding.outcome_rules import Consequence
 from chaosblink.recording.circumstances import NOT_WORSE_ID
+from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, OWN_TESTS_LABEL, PASS, UNKNOWN, Verdict
 from chaosblink.recording.waivers import Waiver
-from chaosblink.report.wording import DEFECT, WORDS, amount, counted, shown_as
+from chaosblink.report.wording import (
+    KNOWN_DEFECT,
+    VERDICT_WORDS,
+    counted,
+    displayed_verdict,
+    format_amount,
+)
 
 _EXCUSES = {
     Consequence.LATE_TIME_ACCEPTED: "--slow-machine ignores it",
@@ -26,7 +34,7 @@ _EXCUSES = {
 def headline_sentence(outcome: Outcome) -> str:
     """Return the sentence that follows the run's verdict, such as `38 of 40 promises kept, 2 broken`."""
     grounds, decision = outcome.grounds, outcome.decision
-    text = tally(grounds.verdicts, grounds.left_out)
+    text = count_verdicts(grounds.verdicts, grounds.left_out)
     if decision.too_slow and decision.nothing_judged:
         text = "the machine was too slow to judge anything"
     elif decision.too_slow:
@@ -43,32 +51,32 @@ def headline_sentence(outcome: Outcome) -> str:
     return text
 
 
-def tally(verdicts: list[Verdict], left_out: Collection[str] = ()) -> str:
+def count_verdicts(verdicts: list[Verdict], left_out: Collection[str] = ()) -> str:
     """Count the verdicts in words. The experiments in `left_out` are counted as faults, not by their promises."""
     if all(each.verdict in (NOT_RUN, NOT_TIMED) for each in verdicts):
         return "nothing was judged"
     conformance = [each for each in verdicts if each.is_conformance]
     failover = [each for each in verdicts if not each.is_conformance and each.component == OWN_TESTS_LABEL]
     promises = [each for each in verdicts if not each.is_conformance and each.component != OWN_TESTS_LABEL]
-    parts = [_tally_promises(promises, left_out)] if promises else []
-    parts += [_tally_tests(conformance, "conformance tests")] if conformance else []
-    parts += [_tally_tests(failover, "failover tests")] if failover else []
+    parts = [_count_promises(promises, left_out)] if promises else []
+    parts += [_count_tests(conformance, "conformance tests")] if conformance else []
+    parts += [_count_tests(failover, "failover tests")] if failover else []
     return "; ".join(parts)
 
 
-def _tally_tests(tests: list[Verdict], noun: str) -> str:
+def _count_tests(tests: list[Verdict], noun: str) -> str:
     """Count the tests, except those that do not apply. One that confirms a defect has neither passed nor failed."""
-    by_word, words = Counter(map(shown_as, tests)), WORDS | {FAIL: "failed"}
+    by_word, words = Counter(map(displayed_verdict, tests)), VERDICT_WORDS | {FAIL: "failed"}
     judged = sum(by_word[word] for word in (PASS, *NOT_KEPT))
     others = [f"{by_word[word]} {words[word]}" for word in NOT_KEPT if by_word[word]]
     others += [f"{by_word[NOT_RUN]} more not run"] if by_word[NOT_RUN] else []
-    others += [f"{by_word[DEFECT]} more confirmed a known defect"] if by_word[DEFECT] else []
+    others += [f"{by_word[KNOWN_DEFECT]} more confirmed a known defect"] if by_word[KNOWN_DEFECT] else []
     return ", ".join([f"{by_word[PASS]} of {judged} {noun} passed", *others])
 
 
-def _tally_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
+def _count_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
     by_word = Counter(each.verdict for each in verdicts)
-    others = [f"{by_word[word]} {WORDS[word]}" for word in NOT_KEPT if by_word[word]]
+    others = [f"{by_word[word]} {VERDICT_WORDS[word]}" for word in NOT_KEPT if by_word[word]]
     if by_word[NOT_RUN]:
         untested = sum(each.verdict == NOT_RUN and each.experiment not in left_out for each in verdicts)
         both = [counted(count, noun) for noun, count in (("fault", len(left_out)), ("promise", untested)) if count]
@@ -76,46 +84,49 @@ def _tally_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
     return ", ".join([f"{by_word[PASS]} of {len(verdicts) - by_word[NOT_RUN]} promises kept", *others])
 
 
-def excuses(outcome: Outcome) -> dict[str, str]:
+def excuses_by_promise(outcome: Outcome) -> dict[str, str]:
     """Say for each `experiment/promise` that was let pass why it does not fail the run."""
-    known = waivers(outcome)
-    return {key: _as_known(known[key]) if key in known else _EXCUSES[why] for key, why in outcome.let_pass.items()}
+    known = waivers_for_known_failures(outcome)
+    return {
+        key: _known_failure_excuse(known[key]) if key in known else _EXCUSES[why]
+        for key, why in outcome.let_pass.items()
+    }
 
 
-def waivers(outcome: Outcome) -> dict[str, Waiver]:
+def waivers_for_known_failures(outcome: Outcome) -> dict[str, Waiver]:
     """Return the waiver that a signature gets for each known failure, by `experiment/promise`."""
     return {key: _waiver(key, match) for key, match in outcome.known.items()}
 
 
 def _waiver(key: str, match: Match) -> Waiver:
-    ceiling = "" if match.entry.ceiling is None else amount(match.compared.limit, match.compared.unit)
+    ceiling = "" if match.entry.ceiling is None else format_amount(match.compared.limit, match.compared.unit)
     return replace(match.entry.waivers[0], promise=key, ceiling=ceiling)
 
 
-def _as_known(waiver: Waiver) -> str:
+def _known_failure_excuse(waiver: Waiver) -> str:
     ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
     return f"Known until {waiver.until}{ceiling} ({waiver.reason})"
 
 
-def warnings(outcome: Outcome) -> list[str]:
+def outcome_warnings(outcome: Outcome) -> list[str]:
     """Return sentences on why the run may look better than it was."""
     return [*_about_second_chances(outcome.grounds), *_about_weak_ceilings(outcome.grounds)]
 
 
-def notes(outcome: Outcome) -> list[str]:
+def outcome_notes(outcome: Outcome) -> list[str]:
     """Return the warnings, then sentences on what was let pass, and on the entries of `--known` that can go."""
     exceeded = outcome.grounds.known.above_ceiling
     return [
-        *warnings(outcome),
-        *(f"Worse than the known failure: {key} {excess(match.compared)}." for key, match in exceeded.items()),
+        *outcome_warnings(outcome),
+        *(f"Worse than the known failure: {key} {describe_excess(match.compared)}." for key, match in exceeded.items()),
         *_about_let_pass(outcome),
         *_about_needless_entries(outcome.grounds),
     ]
 
 
-def excess(compared: CeilingComparison) -> str:
+def describe_excess(compared: CeilingComparison) -> str:
     """Say how a failure exceeds its ceiling; empty if it does not."""
-    worst, limit = amount(compared.worst, compared.unit), amount(compared.limit, compared.unit)
+    worst, limit = format_amount(compared.worst, compared.unit), format_amount(compared.limit, compared.unit)
     return {
         None: "",
         Excess.TOTAL_LOSS: "lost even the oldest writes, and no time covers that",
@@ -130,7 +141,7 @@ def _about_second_chances(grounds: Grounds) -> Iterator[str]:
     if grounds.other_promises:
         yield f"Judged by other promises than the run's own: {grounds.other_promises}."
     if grounds.overruled:
-        listed = join_names([f"{each.key} ({WORDS[each.verdict]})" for each in grounds.overruled])
+        listed = join_names([f"{each.key} ({VERDICT_WORDS[each.verdict]})" for each in grounds.overruled])
         yield f"The run's own promises were not all kept, and a signature needs waivers for these: {listed}."
     yield from (f"An earlier comparison with a baseline failed. {why}" for why in grounds.circumstances.was_worse)
     if grounds.failed_first_run:
@@ -156,7 +167,7 @@ def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
 
 
 def _about_let_pass(outcome: Outcome) -> Iterator[str]:
-    excused = excuses(outcome)
+    excused = excuses_by_promise(outcome)
     for why in dict.fromkeys(excused.values()):
         yield f"{why}, so this does not fail the run: {', '.join(key for key in excused if excused[key] == why)}."
     if excused and (failing := outcome.failing_promises):
@@ -175,3 +186,17 @@ def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
         yield f"Listed as known, but kept in this run: {', '.join(kept)}. Remove what is no longer needed."
     if absent := [name for name, words in words_by_entry.items() if not words]:
         yield f"Listed as known, but not part of this run: {join_names(absent)}."
+
+
+def advice_if_not_timed(run: Run, verdicts: list[Verdict]) -> str:
+    """Return what to do about the promises that were not timed."""
+    if run.plan.get("stopped"):
+        return "Next, leave out parts of the platform, end other programs, or use a faster machine."
+    not_timed = [verdict for verdict in verdicts if verdict.verdict == "not timed"]
+    again = list(dict.fromkeys(verdict.experiment for verdict in not_timed))
+    step = f"To time the rest, run {join_names(again)} again with more CPU to spare, or with a lower load"
+    step += "; a slow or full machine can hide a real delay."
+    late = {verdict.promise for verdict in not_timed}
+    if any(each.id in late and each.checker == "redundancy" for each in run_promises.promises_in_force(run.folder)):
+        return f"{step} A server may also rejoin late because it has a lot of data to load."
+    return step

@@ -30,9 +30,9 @@ from chaosblink.system import plugins
 from chaosblink.system.terminal import is_verbose
 
 FORMAT = 1
-VERDICTS = {FAIL: "NOT READY", UNKNOWN: "UNKNOWN", NOT_CHECKED: "INCONCLUSIVE", PASS: "READY"}
+VERDICT_BY_STATUS = {FAIL: "NOT READY", UNKNOWN: "UNKNOWN", NOT_CHECKED: "INCONCLUSIVE", PASS: "READY"}
 """The verdict for each status of the worst rule, worst first."""
-COUNTED = {FAIL: "broken", UNKNOWN: "unknown", NOT_CHECKED: "not checked", OFF: "turned off"}
+_STATUS_WORDS = {FAIL: "broken", UNKNOWN: "unknown", NOT_CHECKED: "not checked", OFF: "turned off"}
 COLOURS = {FAIL: "red", PASS: "green"}
 
 
@@ -67,7 +67,7 @@ class ConformanceReport:
         """The worst status of any rule. PASS also needs a good forecast for every store."""
         if self.error:
             return UNKNOWN
-        worst = next((status for status in VERDICTS if self._results_with(status)), NOT_CHECKED)
+        worst = next((status for status in VERDICT_BY_STATUS if self._results_with(status)), NOT_CHECKED)
         if worst == PASS and any(each.outcome != WORKS for each in self.forecasts):
             return NOT_CHECKED
         return worst
@@ -95,7 +95,7 @@ class ConformanceReport:
 
     @property
     def verdict(self) -> str:
-        return VERDICTS[self.status]
+        return VERDICT_BY_STATUS[self.status]
 
     @property
     def exit_code(self) -> int:
@@ -110,7 +110,7 @@ class ConformanceReport:
         if self.error:
             return "no rule was applied"
         by_status = Counter(each.status for each in self.results)
-        others = "".join(f", {by_status[status]} {word}" for status, word in COUNTED.items() if by_status[status])
+        others = "".join(f", {by_status[status]} {word}" for status, word in _STATUS_WORDS.items() if by_status[status])
         return f"{by_status[PASS]} of {len(self.results)} rules hold{others}"
 
     def assuming(self, what: str) -> ConformanceReport:
@@ -190,7 +190,7 @@ class ConformanceReport:
         """Yield the paragraphs on the rules that gave no answer. Rules with the same reason share one."""
         alike = defaultdict(list)
         for each in (*self._results_with(UNKNOWN), *self._results_with(NOT_CHECKED), *self._results_with(OFF)):
-            alike[COUNTED[each.status].capitalize(), each.why, each.fix].append(each.rule)
+            alike[_STATUS_WORDS[each.status].capitalize(), each.why, each.fix].append(each.rule)
         for (word, why, fix), rules in alike.items():
             lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}"]
             if fix:

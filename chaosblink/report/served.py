@@ -15,9 +15,9 @@ from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.round_phases import Phase
 from chaosblink.judgement.impact.served import ServiceFigures
-from chaosblink.report.wording import amount
+from chaosblink.report.wording import format_amount
 
-USERS = {LOGIN_PATH: "login prober", LOCUST_PATH: "Locust's requests", USER_LOCUSTFILE_PATH: "your locustfile"}
+USER_CLIENTS = {LOGIN_PATH: "login prober", LOCUST_PATH: "Locust's requests", USER_LOCUSTFILE_PATH: "your locustfile"}
 """The clients that stand for users, and their names in a table."""
 PHASES = ("before", "during", "after")
 COLUMNS = {
@@ -27,7 +27,7 @@ COLUMNS = {
     "bad": ("Failures", "including timeouts"),
 }
 """The heading and the unit of each column, by its field of `Phase`."""
-_OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
+_COMBINE_BY_FIELD: dict[str, Callable[[list[float]], float]] = {
     "operations": sum,
     "bad": sum,
     "per_second": median,
@@ -36,32 +36,36 @@ _OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
 }
 """How the rounds' values of each field of `Phase` become one."""
 
-Service = dict[str, dict[str, dict[str, float | None]]]
+FiguresByClient = dict[str, dict[str, dict[str, float | None]]]
 """By client and phase, the figures of a `Phase`."""
 
 
-def over_rounds(rounds: Sequence[ServiceFigures]) -> Service:
+def combine_rounds(rounds: Sequence[ServiceFigures]) -> FiguresByClient:
     """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
-    service: Service = {}
-    for client in USERS:
+    service: FiguresByClient = {}
+    for client in USER_CLIENTS:
         if by_round := [served.users[client] for served in rounds if client in served.users]:
-            service[client] = {phase: _combine([phases[phase] for phases in by_round]) for phase in PHASES}
+            service[client] = {phase: _combine_phase([phases[phase] for phases in by_round]) for phase in PHASES}
     return service
 
 
-def _combine(rounds: list[Phase]) -> dict[str, float | None]:
+def _combine_phase(rounds: list[Phase]) -> dict[str, float | None]:
     """Combine one phase of several rounds. A field that no round has measured is None."""
     combined: dict[str, float | None] = {}
-    for name, combine in _OVER_ROUNDS.items():
+    for name, combine in _COMBINE_BY_FIELD.items():
         values = [value for phase in rounds if (value := asdict(phase)[name]) is not None]
         combined[name] = round(combine(values), 1) if values else None
     return combined
 
 
-def rows(named: Iterable[tuple[str, Service]]) -> list[list[Any]]:
+def table_rows(named: Iterable[tuple[str, FiguresByClient]]) -> list[list[Any]]:
     """Return a row for each name and client, with the three phases in each cell."""
     return [
-        [name, USERS.get(path, path), *(_cell([figures[phase][column] for phase in PHASES]) for column in COLUMNS)]
+        [
+            name,
+            USER_CLIENTS.get(path, path),
+            *(_cell([figures[phase][column] for phase in PHASES]) for column in COLUMNS),
+        ]
         for name, service in named
         for path, figures in service.items()
     ]
@@ -69,4 +73,6 @@ def rows(named: Iterable[tuple[str, Service]]) -> list[list[Any]]:
 
 def _cell(values: list[float | None]) -> str:
     """Join the phases with arrows, between no-break spaces. Values below 100 keep their decimals."""
-    return "\u00a0\u2192\u00a0".join(amount(each) if each is None or each >= 100 else f"{each:g}" for each in values)
+    return "\u00a0\u2192\u00a0".join(
+        format_amount(each) if each is None or each >= 100 else f"{each:g}" for each in values
+    )

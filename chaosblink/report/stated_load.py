@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import join_names
@@ -20,7 +19,7 @@ from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import is_number
 
 
-def of_run(rounds: Sequence[Round]) -> str:
+def describe_load(rounds: Sequence[Round]) -> str:
     """Say what the load was. If the rounds differ, name the experiments of each load. Empty if none was recorded."""
     by_load: dict[str, list[Round]] = {}
     for recorded in rounds:
@@ -30,11 +29,11 @@ def of_run(rounds: Sequence[Round]) -> str:
     sentences = []
     for load, alike in by_load.items():
         where = "" if is_alike else f" in {join_names(list(dict.fromkeys(each.experiment for each in alike)))}"
-        sentences += [f"The load was {load}{where}.", _of_paths(alike)]
+        sentences += [f"The load was {load}{where}.", _describe_application_rates(alike)]
     return " ".join(filter(None, sentences))
 
 
-def of_people(rounds: Iterable[Counter[str]]) -> str:
+def describe_people(rounds: Iterable[Counter[str]]) -> str:
     """Say what became of the people who came to log in during these rounds; empty if none came."""
     counts = sum(rounds, Counter[str]())  # by outcome
     sentences = []
@@ -50,39 +49,46 @@ def of_people(rounds: Iterable[Counter[str]]) -> str:
     return " ".join(sentences)
 
 
-def really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
+def describe_sent_load(rounds: Sequence[Mapping[str, float]]) -> str:
     """Word the requests a second that each source of load `sent` in these rounds."""
     sources = dict.fromkeys(source for each in rounds for source in each)
-    parts = [f"{_between([each[source] for each in rounds if source in each])} {source}" for source in sources]
+    parts = [f"{_format_range([each[source] for each in rounds if source in each])} {source}" for source in sources]
     return f"Requests really sent each second: {', '.join(parts)}." if parts else ""
 
 
-def _of_paths(rounds: Sequence[Round]) -> str:
+def _describe_application_rates(rounds: Sequence[Round]) -> str:
     """Say how much each of the user's paths got, unless one of them got the whole load."""
-    own_paths = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(USER_PATH_PREFIX))
+    own_paths = dict.fromkeys(
+        path for each in rounds for path in _intervals_ms(each) if path.startswith(USER_PATH_PREFIX)
+    )
     one_got_everything = len(own_paths) == 1 and not any(each.with_logins for each in rounds)
     if not own_paths or one_got_everything:
         return ""
-    parts = [f"{store_of(path).removeprefix(USER_PATH_PREFIX)} got {rate(path, rounds)} requests" for path in own_paths]
+    parts = [
+        f"{store_of(path).removeprefix(USER_PATH_PREFIX)} got {offered_rate_text(path, rounds)} requests"
+        for path in own_paths
+    ]
     return f"Each second, {', '.join(parts)}."
 
 
-def of_store(rounds: Sequence[Round]) -> str:
+def describe_store_writes(rounds: Sequence[Round]) -> str:
     """Say how often our probers wrote to the store under fault, because the run's load does not set that."""
     rates = []
     for recorded in rounds:
-        intervals = _intervals(recorded)
+        intervals = _intervals_ms(recorded)
         writers = [path for path in intervals if store_of(path) == recorded.store and "/read" not in path]
         rates.append(sum(1000 / intervals[path] for path in writers))
-    return f"In all, our measuring clients wrote to the store {_between(rates)} times a second." if any(rates) else ""
+    return (
+        f"In all, our measuring clients wrote to the store {_format_range(rates)} times a second." if any(rates) else ""
+    )
 
 
-def rate(path: str, rounds: Sequence[Round]) -> str:
+def offered_rate_text(path: str, rounds: Sequence[Round]) -> str:
     """Return the requests a second that a path was offered; empty if they are not known."""
-    return _between([1000 / ms for each in rounds if (ms := _intervals(each).get(path))])
+    return _format_range([1000 / ms for each in rounds if (ms := _intervals_ms(each).get(path))])
 
 
-def _between(rates: Sequence[float]) -> str:
+def _format_range(rates: Sequence[float]) -> str:
     """Return `5 to 20`, or `5` if the rates are all alike; empty if there are none."""
     if not rates:
         return ""
@@ -91,24 +97,8 @@ def _between(rates: Sequence[float]) -> str:
     return low if low == high else f"{low} to {high}"
 
 
-def _intervals(recorded: Round) -> dict[str, float]:
+def _intervals_ms(recorded: Round) -> dict[str, float]:
     """Return the ms between each path's operations. A locustfile sets its own pace."""
     paths = recorded.settings.get("paths")
     intervals = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
     return {path: ms for path, ms in intervals.items() if is_number(ms) and ms and path != USER_LOCUSTFILE_PATH}
-
-
-def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
-    """Return the requests a second of the lightest load. `every` has the `rates` of run.json, one for each shard.
-
-    Without an `offered` load, the probes of the logins and of the user's paths are the load.
-    """
-    return min((each.get("offered") or _probes(each.get("paths") or {}) for each in every), default=None)
-
-
-def _probes(paths: Mapping[str, Any]) -> float:
-    """Return the requests a second of the login prober and the user's paths together."""
-    intervals_ms = (
-        path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(USER_PATH_PREFIX)
-    )
-    return round(sum(1000 / float(ms) for ms in intervals_ms if ms), 1)

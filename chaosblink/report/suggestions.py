@@ -30,19 +30,19 @@ from chaosblink.judgement.deciding.outcome import Grounds, Outcome
 from chaosblink.judgement.harm import CHECKERS_BROKEN_BY_LOSS
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.verdicts import FAIL, Verdict
-from chaosblink.report.wording import class_of
+from chaosblink.report.wording import component_class
 
-_OFFERED_FOR = timedelta(days=30)
+_EXPIRES_AFTER = timedelta(days=30)
 """An offered line expires after this time."""
 _HEADROOM = 2
 """An offered ceiling is this multiple of the worst round, because rounds often differ by half."""
-_OPERATIONS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
+_VARYING_UNITS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
 """The units that vary with load and timing. In any other, such as leader changes, one more is a new failure."""
-_FEW = 3
+_MIN_EXTRA_OPERATIONS = 3
 """An offered count of operations is at least this much above the worst round, because small counts vary most."""
-_LONGEST_S = 999
+_MAX_MAY_LOSE_S = 999
 """The longest time that a platform file takes."""
-_FOR_KNOWN = (
+_HOW_TO_USE_KNOWN = (
     "To accept a failure for now, save its line in a file and pass --known FILE. The ceiling is the most that you "
     "accept; for lost writes, it is in seconds of writes:"
 )
@@ -57,20 +57,20 @@ class Suggestion:
     lines: list[str]
 
 
-class _Place(NamedTuple):
+class _Location(NamedTuple):
     """Where a setting goes in the platform file. Without an `entry`, it belongs to the section itself."""
 
     section: str
     entry: str
 
 
-def suggestions(outcome: Outcome) -> list[Suggestion]:
+def suggest_acceptances(outcome: Outcome) -> list[Suggestion]:
     """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
     grounds = outcome.grounds
     failing = outcome.failing_promises
-    lines = known_lines(outcome)
+    lines = known_failure_lines(outcome)
     acceptable = [each for each in failing if each.key in lines]
-    may_lose, in_platform_file = _may_lose(acceptable, grounds)
+    may_lose, in_platform_file = _may_lose_settings(acceptable, grounds)
     has_platform_file = any(each.source == "the platform file" for each in grounds.promises.values())
     rules = [
         each for each in acceptable if has_platform_file and each.is_conformance and each.key not in in_platform_file
@@ -85,7 +85,7 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
     elif rules_off:
         offers.append(Suggestion("To accept a broken rule, merge this into your platform file:", rules_off))
     if others := [line for key, line in lines.items() if key not in in_platform_file]:
-        offers.append(Suggestion(_FOR_KNOWN, others))
+        offers.append(Suggestion(_HOW_TO_USE_KNOWN, others))
     remaining = [each.key.lstrip("/") for each in failing if each.key not in lines]
     remaining += [each.id for each in grounds.failures]
     if offers and remaining:
@@ -94,7 +94,7 @@ def suggestions(outcome: Outcome) -> list[Suggestion]:
     return offers
 
 
-def known_lines(outcome: Outcome) -> dict[str, str]:
+def known_failure_lines(outcome: Outcome) -> dict[str, str]:
     """Return the line for `--known` of each failure that may be accepted, by `experiment/promise`."""
     failing = outcome.failing_promises
     checkers = outcome.grounds.checkers
@@ -104,30 +104,30 @@ def known_lines(outcome: Outcome) -> dict[str, str]:
         if verdict.verdict != FAIL or verdict.experiment in with_total_loss:
             continue
         has_figure = bool(verdict.unit)
-        if has_figure and not _has_limit(verdict, checkers.get(verdict.promise)):
+        if has_figure and not _ceiling_limits_harm(verdict, checkers.get(verdict.promise)):
             continue
         if may_be_known(verdict, checkers):
             lines[verdict.key] = _known_line(verdict, outcome.grounds.day)
     return lines
 
 
-def _has_limit(verdict: Verdict, checked_by: str | None) -> bool:
+def _ceiling_limits_harm(verdict: Verdict, checked_by: str | None) -> bool:
     """Return whether a ceiling can limit the harm. A bare count of lost items cannot, because it may be all of them."""
     is_loss = checked_by and get_checker(checked_by).is_about_loss
-    return bool(_ceiling(verdict) and (verdict.measured.harm or not is_loss))
+    return bool(_suggested_ceiling(verdict) and (verdict.measured.harm or not is_loss))
 
 
 def _known_line(verdict: Verdict, day: date) -> str:
     """Return the failure's entry as one line of YAML."""
     needs_no_quotes = re.fullmatch(r"\w[\w./-]*", verdict.key)
     promise = verdict.key if needs_no_quotes else json.dumps(verdict.key, ensure_ascii=False)
-    rest = f"until: {day + _OFFERED_FOR}, reason: Seen on {day}"
-    if not (ceiling := _ceiling(verdict)):
+    rest = f"until: {day + _EXPIRES_AFTER}, reason: Seen on {day}"
+    if not (ceiling := _suggested_ceiling(verdict)):
         return f"- {{promise: {promise}, {rest}}}  # it has no figure, so this covers any failure"
     return f"- {{promise: {promise}, ceiling: {ceiling}, {rest}}}"
 
 
-def _ceiling(verdict: Verdict) -> str:
+def _suggested_ceiling(verdict: Verdict) -> str:
     """Return a ceiling with room for variation; empty if no figure measures the harm."""
     if (worst := worst_figure(verdict)) is None:
         return ""
@@ -135,8 +135,8 @@ def _ceiling(verdict: Verdict) -> str:
         return "" if harm.ms is None else f"{_seconds_with_room(harm.ms)}s"
     if is_time(verdict):
         return f"{_seconds_with_room(worst)}s"
-    if verdict.unit.startswith(_OPERATIONS):
-        return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))
+    if verdict.unit.startswith(_VARYING_UNITS):
+        return str(math.ceil(max(_HEADROOM * worst, worst + _MIN_EXTRA_OPERATIONS)))
     # A count of the clients that suffered does not limit how much they suffered.
     return "" if counts_clients(verdict) else str(math.ceil(worst))
 
@@ -147,29 +147,29 @@ def _seconds_with_room(ms: float) -> int:
     return seconds if seconds <= 10 else 5 * math.ceil(seconds / 5)
 
 
-def _may_lose(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Place, int], set[str]]:
+def _may_lose_settings(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Location, int], set[str]]:
     """Return the seconds of `may_lose` for each place, and the keys of the failures that these would accept."""
     promised = [each for each in failures if each.promise in grounds.promises]
-    seconds: dict[_Place, int] = {}
+    seconds: dict[_Location, int] = {}
     accepted = set()
     for verdict in promised:
         harm = verdict.measured.harm
-        place = _place(verdict, grounds.promises[verdict.promise])
+        place = _may_lose_location(verdict, grounds.promises[verdict.promise])
         if not place or not harm or harm.ms is None:
             continue
         allowed = _seconds_with_room(harm.ms)
-        if allowed <= _LONGEST_S:
+        if allowed <= _MAX_MAY_LOSE_S:
             seconds[place] = max(allowed, seconds.get(place, 0))
             accepted.add(verdict.key)
     # Some checkers fail whenever writes are lost. An experiment with `may_lose` drops their promises.
     for verdict in promised:
         is_spoilt = get_checker(grounds.checkers[verdict.promise]) in CHECKERS_BROKEN_BY_LOSS
-        if is_spoilt and _Place("experiments", verdict.experiment) in seconds:
+        if is_spoilt and _Location("experiments", verdict.experiment) in seconds:
             accepted.add(verdict.key)
     return seconds, accepted
 
 
-def _place(verdict: Verdict, promise: Promise) -> _Place | None:
+def _may_lose_location(verdict: Verdict, promise: Promise) -> _Location | None:
     """Return where a `may_lose` would replace this promise with one that bounds the loss; None if nowhere."""
     store = verdict.measured.harm.may_lose if verdict.measured.harm else ""
     is_maintenance = verdict.experiment == "watched-maintenance"  # the user's own command in place of a fault
@@ -178,16 +178,16 @@ def _place(verdict: Verdict, promise: Promise) -> _Place | None:
     if not store or not follows_platform_file or is_storm:
         return None
     if store.startswith(USER_PATH_PREFIX):  # one of the user's applications
-        return _Place(section="paths", entry=store.removeprefix(USER_PATH_PREFIX))
-    if not class_of(store).entry.takes_may_lose:
+        return _Location(section="paths", entry=store.removeprefix(USER_PATH_PREFIX))
+    if not component_class(store).entry.takes_may_lose:
         return None
     if is_maintenance:  # the experiment's entry would apply to every store
-        return _Place(section=store, entry="")
+        return _Location(section=store, entry="")
     is_about_attacked_store = promise.arguments["stores"] == "under-fault"
-    return _Place(section="experiments", entry=verdict.experiment) if is_about_attacked_store else None
+    return _Location(section="experiments", entry=verdict.experiment) if is_about_attacked_store else None
 
 
-def _as_yaml(seconds: Mapping[_Place, int]) -> list[str]:
+def _as_yaml(seconds: Mapping[_Location, int]) -> list[str]:
     content: dict[str, dict[str, object]] = {}
     for (section, entry), allowed in seconds.items():
         setting = {"may_lose": f"{allowed}s"}

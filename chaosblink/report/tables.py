@@ -1,8 +1,8 @@
 """Builds the tables in the report's section about one experiment.
 
 Each row is written as `{heading: cell}`, and an empty cell is None. A round is one injection of the fault, a store is
-one replicated database, and a path is one measuring client. A `Hit` is a stage of the failover, such as the promotion,
-at which the experiment ended its fault or added another.
+one replicated database, and a path is one measuring client. A `Trigger` is a stage of the failover, such as the
+promotion, at which the experiment ended its fault or added another.
 """
 
 from __future__ import annotations
@@ -15,42 +15,42 @@ from chaosblink.judgement.impact.measured import PathFigures
 from chaosblink.judgement.impact.stages import NO_LEADER, STAGES
 from chaosblink.judgement.impact.store_figures import sum_stores
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.rounds.outages import ServiceOutage, figure
-from chaosblink.report.rounds.staged import Hit
-from chaosblink.report.wording import amount
+from chaosblink.report.rounds.outages import ServiceOutage, format_outage
+from chaosblink.report.rounds.staged import Trigger
+from chaosblink.report.wording import format_amount
 
-EVIDENCE = 300
+_MAX_LOG_LINE_LENGTH = 300
 """Characters of a log line that the page shows; the timeline has all of it."""
-_STEPS = dict(zip(STAGES, ("Failure detected", "New leader", "Clients redirected"), strict=True))
-Cells = dict[str | tuple[str, str], Any]
+_STAGE_HEADINGS = dict(zip(STAGES, ("Failure detected", "New leader", "Clients redirected"), strict=True))
+RowCells = dict[str | tuple[str, str], Any]
 """A heading is a name or, above numbers, a name and a unit."""
 
 
 class Table(list[list[Any]]):
     """Rows of cells, with the first row's headings."""
 
-    def __init__(self, rows: Iterable[Cells]) -> None:
+    def __init__(self, rows: Iterable[RowCells]) -> None:
         every = list(rows)
         self.headings = list(every[0]) if every else []
         super().__init__([row.get(heading) for heading in self.headings] for row in every)
 
 
-def _flaw(figures: RoundFigures) -> str:
+def _suffix_if_flawed(figures: RoundFigures) -> str:
     """Return the note after a round's name if our own tools failed or fell behind in it."""
     if "own_trouble" in figures.recorded.settings:
         return ", incomplete"
     return ", late clients" if figures.disturbed else ""
 
 
-def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
+def rounds_table(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
     """Return each round's outages and the steps of its recovery, without the columns that are empty."""
-    shown = {(each.service, each.round.name): figure(each.outage) for each in outages}
+    shown = {(each.service, each.round.name): format_outage(each.outage) for each in outages}
     services = dict.fromkeys(each.service for each in outages)
-    rows: list[Cells] = [
+    rows: list[RowCells] = [
         {
-            "Round": figures.name + _flaw(figures),
+            "Round": figures.name + _suffix_if_flawed(figures),
             **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, figures.name)) for name in services},
-            **{(_STEPS[name], "after"): _step(figures, name) for name in STAGES},
+            **{(_STAGE_HEADINGS[name], "after"): _time_until_stage(figures, name) for name in STAGES},
             ("All servers back", "after"): None
             if figures.redundant_ms is None
             else format_duration(figures.redundant_ms),
@@ -70,12 +70,12 @@ def _leadership(figures: RoundFigures) -> str | None:
     return None if kind == NO_LEADER else kind
 
 
-def _step(figures: RoundFigures, name: str) -> str | None:
+def _time_until_stage(figures: RoundFigures, name: str) -> str | None:
     ms = figures.recovery.stage(name).ms if figures.recovery else None
     return None if ms is None else format_duration(ms)
 
 
-def by_machine(rounds: list[RoundFigures]) -> Table:
+def machine_table(rounds: list[RoundFigures]) -> Table:
     """Return the load on the machine in each round that measured it."""
     machines = {figures.name: figures.machine for figures in rounds if figures.machine}
     others = "Other programs" if all(each.sees_others for each in machines.values()) else "Other virtual machines"
@@ -89,15 +89,15 @@ def by_machine(rounds: list[RoundFigures]) -> Table:
     )
 
 
-def by_stage(rounds: list[RoundFigures]) -> Table:
+def triggers_table(rounds: list[RoundFigures]) -> Table:
     """Return the stages of the failover at which each round hit; nothing if no round hit one."""
-    if not any(figures.hits for figures in rounds):
+    if not any(figures.triggers for figures in rounds):
         return Table([])
     # A round that reached no stage still gets a row.
-    return Table(_stage_row(figures.name, hit) for figures in rounds for hit in figures.hits or (None,))
+    return Table(_trigger_row(figures.name, hit) for figures in rounds for hit in figures.triggers or (None,))
 
 
-def _stage_row(round_name: str, hit: Hit | None) -> Cells:
+def _trigger_row(round_name: str, hit: Trigger | None) -> RowCells:
     victims = f" ({', '.join(hit.victims)})" if hit and hit.victims else ""
     return {
         "Round": round_name,
@@ -106,18 +106,18 @@ def _stage_row(round_name: str, hit: Hit | None) -> Cells:
         "What happened then": hit and hit.action + victims,
         ("Reaction", "ms"): hit and hit.reaction_ms,
         "Seen on": hit and hit.instance,
-        "Evidence": hit and hit.evidence[:EVIDENCE],
+        "Evidence": hit and hit.evidence[:_MAX_LOG_LINE_LENGTH],
     }
 
 
-def by_store(rounds: list[RoundFigures]) -> Table:
+def stores_table(rounds: list[RoundFigures]) -> Table:
     """Return what each store holds afterwards, summed over all rounds."""
     return Table(
         _store_row(name, rounds) for name in dict.fromkeys(each.store for figures in rounds for each in figures.stores)
     )
 
 
-def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
+def _store_row(name: str, rounds: list[RoundFigures]) -> RowCells:
     by_round = [(figures.name, store) for figures in rounds for store in figures.stores if store.store == name]
     sums = sum_stores([store for _, store in by_round])
     rounds_read = sum(store.lost is not None for _, store in by_round)
@@ -126,7 +126,7 @@ def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
     def at_least(count: int) -> str:
         if not rounds_read:
             return "not read"
-        return amount(count) if rounds_read == len(by_round) else f"{amount(count)} or more"
+        return format_amount(count) if rounds_read == len(by_round) else f"{format_amount(count)} or more"
 
     return {
         "Store": name,
@@ -138,11 +138,11 @@ def _store_row(name: str, rounds: list[RoundFigures]) -> Cells:
     }
 
 
-def by_path(rounds: list[RoundFigures]) -> Table:
+def clients_table(rounds: list[RoundFigures]) -> Table:
     """Return every prober in every round."""
     names = dict.fromkeys(path.path for figures in rounds for path in figures.paths)
     return Table(
-        _path_row(figures.name, path)
+        _client_row(figures.name, path)
         for name in names
         for figures in rounds
         for path in figures.paths
@@ -150,11 +150,11 @@ def by_path(rounds: list[RoundFigures]) -> Table:
     )
 
 
-def _path_row(round_name: str, path: PathFigures) -> Cells:
+def _client_row(round_name: str, path: PathFigures) -> RowCells:
     return {
         "Client": path.path,
         "Round": round_name,
-        ("Down", "for"): path.outage and figure(path.outage),
+        ("Down", "for"): path.outage and format_outage(path.outage),
         ("Operations", ""): path.total,
         ("Succeeded", ""): path.acknowledged,
         ("Failed", ""): path.failed,

@@ -1,8 +1,8 @@
 """Lays out the trend on the report's page: a small chart for each promise over the last runs, and a list of them.
 
 A promise is a bound that the platform must keep. A `TrendEntry` is one run's line in the trend's file, with the worst
-value and the verdict of each promise. A `Figure` describes one promise in this run. A `View` is a dictionary for a
-template.
+value and the verdict of each promise. A `Figure` describes one promise in this run. A `TemplateValues` is a dictionary
+for a template.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from chaosblink.recording.snapshot import Figure, Snapshot
 from chaosblink.recording.verdicts import PASS
-from chaosblink.report.comparison_view import quantity
-from chaosblink.report.conditions import moment
-from chaosblink.report.wording import View, amount
+from chaosblink.report.comparison_view import format_value
+from chaosblink.report.json_text import format_time
+from chaosblink.report.wording import TemplateValues, format_amount
 from chaosblink.signoff.trend import TrendEntry
 from chaosblink.system.subject import abbreviate_commit
 
@@ -36,7 +36,7 @@ class _Point(NamedTuple):
     verdict: str
 
 
-def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> View | None:
+def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> TemplateValues | None:
     """Return a chart for each promise, by experiment, and the list of runs; None for a run without earlier ones.
 
     `runs` are in order of time. The last is this run, and `own` is its snapshot.
@@ -46,7 +46,7 @@ def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> View | None:
     xs = [round(MARGIN + index * (WIDTH - 2 * MARGIN) / (len(runs) - 1), 1) for index in range(len(runs))]
     # For each run, how its set-up differs from that of the run before.
     changes = ["", *("; ".join(after.changed_since(before)) for before, after in pairwise(runs))]
-    charts: dict[str, list[View]] = {}
+    charts: dict[str, list[TemplateValues]] = {}
     for key in runs[-1].figures:
         figure = own.figures[key]
         points = {}
@@ -56,7 +56,7 @@ def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> View | None:
             if key in run.figures and not was_measured_differently:
                 points[x] = _Point(*run.figures[key])
         title = own.experiments[figure.experiment].title
-        charts.setdefault(title, []).append(_chart(figure, points))
+        charts.setdefault(title, []).append(_chart_values(figure, points))
     return {
         "box": f"0 0 {WIDTH} {HEIGHT}",
         # A vertical line marks each change of the set-up.
@@ -64,17 +64,17 @@ def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> View | None:
         "charts": charts,
         "omits_outages": runs[-1].counts_held and not all(run.counts_held for run in runs),
         "runs": [
-            [moment(run.wall), run.name, _tested(run), run.word, change]
+            [format_time(run.wall), run.name, _what_was_tested(run), run.word, change]
             for run, change in zip(runs, changes, strict=True)
         ],
     }
 
 
-def _tested(run: TrendEntry) -> str:
+def _what_was_tested(run: TrendEntry) -> str:
     return abbreviate_commit(run.subject) or f"BlinkChaos {run.commit}"
 
 
-def _chart(figure: Figure, points: dict[float, _Point]) -> View:
+def _chart_values(figure: Figure, points: dict[float, _Point]) -> TemplateValues:
     """Return the texts and SVG paths of one promise. `points` has the runs by their x."""
     values = [point.worst for point in points.values()]
     highest = max(value or 0 for value in (*values, figure.bound))
@@ -88,10 +88,10 @@ def _chart(figure: Figure, points: dict[float, _Point]) -> View:
     measured = {x: point for x, point in points.items() if point.worst is not None}
     return {
         "sentence": figure.sentence,
-        "now": quantity(values[-1], figure),
+        "now": format_value(values[-1], figure),
         "constant": len(set(points.values())) == 1,
-        "bound": quantity(figure.bound, figure) if figure.is_in_ms else amount(figure.bound, figure.unit),
-        "values": "; ".join(map(amount, values)),
+        "bound": format_value(figure.bound, figure) if figure.is_in_ms else format_amount(figure.bound, figure.unit),
+        "values": "; ".join(map(format_amount, values)),
         "limit": "" if figure.bound is None else f"M0 {y(figure.bound)}h{WIDTH}",
         "line": " ".join(f"{x},{y(point.worst)}" for x, point in measured.items()),
         "dots": "".join(f"M{x} {y(point.worst)}{_DOT}" for x, point in measured.items() if point.verdict == PASS),

@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from chaosblink.recording.verdicts import DISPLAY_ORDER, NOT_KEPT, NOT_RUN, PASS, Verdict, worst_judgement
 from chaosblink.report.graphs.canvas import is_number
 from chaosblink.report.wording import (
-    DEFECT,
+    KNOWN_DEFECT,
     NO_FIGURE,
-    View,
-    amount,
-    anchor,
-    class_of,
-    counts,
-    sentence,
-    shown_as,
-    title,
+    TemplateValues,
+    component_class,
+    displayed_verdict,
+    experiment_title,
+    format_amount,
+    html_id,
+    promise_sentence,
+    verdict_counts,
 )
 
 _HEADINGS = {
@@ -34,7 +34,7 @@ _PLAIN_UNITS = {
     "% of due operations not issued": "% of planned requests not sent",
 }
 """Plainer words for some units. The units themselves must stay, because runs are compared by them."""
-_MARGIN = 1.04
+_SCALE_HEADROOM = 1.04
 """A scale reaches this far beyond its highest mark."""
 
 
@@ -43,7 +43,7 @@ class PromiseRow:
     """One verdict in words."""
 
     verdict: str
-    """Or DEFECT."""
+    """Or KNOWN_DEFECT."""
     sentence: str
     id: str
     fault: str
@@ -56,7 +56,7 @@ class PromiseRow:
     evidence: str
     """Folders as plain text, because a link is dead once the page is mailed."""
     reproduce: str
-    scale: View | None
+    scale: TemplateValues | None
     rounds: str
 
 
@@ -70,18 +70,18 @@ class Fold:
     rows: list[PromiseRow]
 
 
-def folds(verdicts: Iterable[Verdict], titles: Mapping[str, str]) -> list[Fold]:
+def promise_folds(verdicts: Iterable[Verdict], titles: Mapping[str, str]) -> list[Fold]:
     """Fold the promises by component, those with a broken one first; `titles` are those of the page's experiments."""
     by_component: dict[str, list[Verdict]] = {}
     for verdict in verdicts:
-        by_component.setdefault(_component(verdict, has_experiments=bool(titles)), []).append(verdict)
+        by_component.setdefault(_fold_key(verdict, has_experiments=bool(titles)), []).append(verdict)
     every = [_fold(component, members, titles) for component, members in by_component.items()]
     return sorted(
         every, key=lambda fold: (DISPLAY_ORDER.index(fold.verdict), fold.name.startswith("Conformance"), fold.name)
     )
 
 
-def scale(verdict: Verdict) -> View | None:
+def rounds_scale(verdict: Verdict) -> TemplateValues | None:
     """Place the bound and every measured round on a line, in percent of its width; None if they cannot be drawn.
 
     Only durations are drawn: a count against a bound of zero says more as a number.
@@ -89,25 +89,28 @@ def scale(verdict: Verdict) -> View | None:
     bound, figures = verdict.bound, [value for value in verdict.measured.rounds if is_number(value)]
     if verdict.unit not in ("ms", "s") or not isinstance(bound, int | float) or bound <= 0 or not figures:
         return None
-    per_percent = max([*figures, bound]) * _MARGIN / 100
+    per_percent = max([*figures, bound]) * _SCALE_HEADROOM / 100
     marks = [{"at": round(value / per_percent), "beyond": value > bound} for value in figures]
     return {"bound": round(bound / per_percent), "rounds": marks}
 
 
-def _component(verdict: Verdict, has_experiments: bool) -> str:
+def _fold_key(verdict: Verdict, has_experiments: bool) -> str:
     component = verdict.component
     if component == "unknown":  # no round says which component the fault hits
         component = "faults that were not run" if verdict.verdict == NOT_RUN else "faults without a recording"
     if has_experiments and verdict.is_conformance:
-        return f"conformance: {class_of(component).title or component}"
+        return f"conformance: {component_class(component).title or component}"
     return component
 
 
 def _fold(component: str, verdicts: list[Verdict], titles: Mapping[str, str]) -> Fold:
-    name = _HEADINGS.get(component) or class_of(component).title or component
+    name = _HEADINGS.get(component) or component_class(component).title or component
     rows = [_row(verdict, titles) for verdict in sorted(verdicts, key=lambda each: DISPLAY_ORDER.index(each.verdict))]
     return Fold(
-        name[:1].upper() + name[1:], counts(verdicts), worst_judgement(*(each.verdict for each in verdicts)), rows
+        name[:1].upper() + name[1:],
+        verdict_counts(verdicts),
+        worst_judgement(*(each.verdict for each in verdicts)),
+        rows,
     )
 
 
@@ -115,30 +118,30 @@ def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:
     experiment, measured, is_not_kept = verdict.experiment, verdict.measured, verdict.verdict in NOT_KEPT
     folders = [path.rpartition("/")[0] or path for path in verdict.evidence]
     return PromiseRow(
-        verdict=DEFECT if shown_as(verdict) == DEFECT else verdict.verdict,
-        sentence=sentence(verdict),
-        id=anchor(experiment, verdict.promise or "none"),
-        fault=titles.get(experiment) or title(experiment),
-        anchor=anchor(experiment) if experiment in titles else "",
-        bound=_bound(verdict),
-        median=amount(measured.median),
-        worst=amount(measured.max),
-        why=_why(verdict),
+        verdict=KNOWN_DEFECT if displayed_verdict(verdict) == KNOWN_DEFECT else verdict.verdict,
+        sentence=promise_sentence(verdict),
+        id=html_id(experiment, verdict.promise or "none"),
+        fault=titles.get(experiment) or experiment_title(experiment),
+        anchor=html_id(experiment) if experiment in titles else "",
+        bound=_bound_text(verdict),
+        median=format_amount(measured.median),
+        worst=format_amount(measured.max),
+        why=_reason_text(verdict),
         evidence=", ".join(dict.fromkeys(folders)) if is_not_kept else "",
         reproduce=verdict.reproduce if is_not_kept else "",
-        scale=scale(verdict),
-        rounds=", ".join(map(amount, measured.rounds)) or NO_FIGURE,
+        scale=rounds_scale(verdict),
+        rounds=", ".join(map(format_amount, measured.rounds)) or NO_FIGURE,
     )
 
 
-def _bound(verdict: Verdict) -> str:
+def _bound_text(verdict: Verdict) -> str:
     """Return the promise's limit with its unit."""
     if verdict.bound == 1 and verdict.unit == "leader changes":
         return "1 leader change"
-    return amount(verdict.bound, _PLAIN_UNITS.get(verdict.unit, verdict.unit))
+    return format_amount(verdict.bound, _PLAIN_UNITS.get(verdict.unit, verdict.unit))
 
 
-def _why(verdict: Verdict) -> str:
+def _reason_text(verdict: Verdict) -> str:
     """Return the reason, unless the promise was plainly kept, and the attempts that did not count."""
     why, attempts = verdict.why or "No reason was given.", verdict.not_counted.items()
     repeated = [f"round {number} did not count: {reason}" for number, reason in attempts if str(reason) not in why]

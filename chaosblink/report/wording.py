@@ -15,28 +15,34 @@ from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIME
 from chaosblink.system import yaml_files
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
-View = dict[str, Any]
+TemplateValues = dict[str, Any]
 """The values that a template gets."""
 
-DEFECT, SWITCHED_OFF, NOT_APPLICABLE = "known defect", "switched off", "not for this platform"
+KNOWN_DEFECT, SWITCHED_OFF, NOT_APPLICABLE = "known defect", "switched off", "not for this platform"
 """What a test is shown as if it passed by confirming a defect, or was skipped for one of two reasons."""
-SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~", DEFECT: "!"}
-WORDS = {FAIL: "broken", UNKNOWN: "could not be judged", PASS: "kept", NOT_RUN: "not run", NOT_TIMED: "not timed here"}
-WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
+VERDICT_SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~", KNOWN_DEFECT: "!"}
+VERDICT_WORDS = {
+    FAIL: "broken",
+    UNKNOWN: "could not be judged",
+    PASS: "kept",
+    NOT_RUN: "not run",
+    NOT_TIMED: "not timed here",
+}
+RUN_VERDICT_STYLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """For each verdict on a whole run, the verdict on a promise whose symbol and colour it takes."""
 NO_FIGURE = "\u2013"
-_LONGEST = 300
+_MAX_SENTENCE_LENGTH = 300
 """Characters of a sentence. A test's name may have thousands."""
 
 
 @cache
-def title(experiment: str) -> str:
+def experiment_title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
     file = experiment_selection.experiment_files(EXPERIMENTS_FOLDER).get(experiment)
     return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
 
 
-def class_of(component: str) -> type[Server]:
+def component_class(component: str) -> type[Server]:
     """Return a component's class; the base of all, with its defaults, if it is not installed where the run is read."""
     try:
         return SERVER_CLASSES[component]
@@ -44,17 +50,17 @@ def class_of(component: str) -> type[Server]:
         return Server
 
 
-def sentence(verdict: Verdict) -> str:
+def promise_sentence(verdict: Verdict) -> str:
     """Return a verdict's promise as a sentence, or else its id."""
-    return cut(verdict.sentence or verdict.promise or "a promise without a name", _LONGEST)
+    return truncate(verdict.sentence or verdict.promise or "a promise without a name", _MAX_SENTENCE_LENGTH)
 
 
-def cut(text: str, most: int) -> str:
+def truncate(text: str, most: int) -> str:
     """Return a text with at most so many characters, even if it is one word."""
     return text if len(text) <= most else f"{text[: most - 3]}..."
 
 
-def protection_off(verdict: Verdict) -> str:
+def disabled_protection(verdict: Verdict) -> str:
     """Return the setting that is off, if a test was skipped for that reason. Earlier releases said so only in words."""
     if not verdict.is_for_other_platforms:
         return ""
@@ -62,19 +68,19 @@ def protection_off(verdict: Verdict) -> str:
     return next(iter([fact.detail for fact in verdict.facts if fact.what == "switched_off"] + in_words), "")
 
 
-def shown_as(verdict: Verdict) -> str:
+def displayed_verdict(verdict: Verdict) -> str:
     """Return the verdict's word, unless that would mislead."""
     if verdict.verdict == PASS and any(fact.what == "confirms_defect" for fact in verdict.facts):
-        return DEFECT
+        return KNOWN_DEFECT
     if verdict.is_for_other_platforms:
-        return SWITCHED_OFF if protection_off(verdict) else NOT_APPLICABLE
+        return SWITCHED_OFF if disabled_protection(verdict) else NOT_APPLICABLE
     return verdict.verdict
 
 
-def counts(verdicts: Iterable[Verdict]) -> list[tuple[str, int]]:
+def verdict_counts(verdicts: Iterable[Verdict]) -> list[tuple[str, int]]:
     """Count the verdicts by how they are shown, most important first; words without any are left out."""
-    words = Counter(map(shown_as, verdicts))
-    return [(word, words[word]) for word in (*DISPLAY_ORDER, DEFECT, SWITCHED_OFF, NOT_APPLICABLE) if words[word]]
+    words = Counter(map(displayed_verdict, verdicts))
+    return [(word, words[word]) for word in (*DISPLAY_ORDER, KNOWN_DEFECT, SWITCHED_OFF, NOT_APPLICABLE) if words[word]]
 
 
 def counted(count: float, noun: str) -> str:
@@ -82,7 +88,7 @@ def counted(count: float, noun: str) -> str:
     return f"1 {noun}" if count == 1 else f"{count:,.0f} {noun}s"
 
 
-def listed(words: Sequence[str], conjunction: str = "and") -> str:
+def prose_list(words: Sequence[str], conjunction: str = "and") -> str:
     """Return `a, b and c`."""
     return f"{', '.join(words[:-1])} {conjunction} {words[-1]}" if words[1:] else "".join(words)
 
@@ -92,7 +98,7 @@ def in_rounds(count: int, rounds: int) -> str:
     return f"in {count} of {rounds} rounds" if rounds > 1 else "in the only round"
 
 
-def amount(value: Any, unit: str = "") -> str:
+def format_amount(value: Any, unit: str = "") -> str:
     """Write a number with its unit, `12,000 ms`; a missing one as a dash, so that it is seen."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return NO_FIGURE if value in (None, "") else str(value)
@@ -100,11 +106,11 @@ def amount(value: Any, unit: str = "") -> str:
     return f"{value:,.{digits}f} {unit}".rstrip()
 
 
-def unbroken(text: str) -> str:
+def with_no_break_spaces(text: str) -> str:
     """Keep each time and each `3 of 400` on one line."""
     return re.sub(r"(?<=\d) (s\b|of (?=\d))", lambda match: match[0].replace(" ", "\u00a0"), text)
 
 
-def anchor(experiment: str, promise: str = "") -> str:
+def html_id(experiment: str, promise: str = "") -> str:
     """Return the id of an experiment's section or of a promise's row, safe in HTML and in a URL."""
     return re.sub(r"[^A-Za-z0-9_-]+", "-", f"promise-{experiment}-{promise}" if promise else f"experiment-{experiment}")

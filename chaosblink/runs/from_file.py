@@ -38,7 +38,7 @@ from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent, locks
 from chaosblink.platforms.hosts.target import HostsTarget, state_folder_of
 from chaosblink.platforms.kubernetes import names
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.recording.run_facts import WORDS
 from chaosblink.runs import file_agreement, locustfiles, preflight, rule_verdicts, run_folder, scratch, scratch_ledger
@@ -50,7 +50,7 @@ from chaosblink.system import plugins
 
 
 def run(
-    platform_name: str, file: Path, options: Options, progress: Progress, earlier: Earlier, yes: bool = False
+    platform_name: str, file: Path, options: Options, progress: Progress, earlier: EarlierRuns, yes: bool = False
 ) -> int:
     """Run the chosen experiments, or the kills of the leaders, and return the exit code of `chaosblink run`.
 
@@ -206,7 +206,7 @@ def _report_subject(parts: Parts) -> str:
 
 
 def _check_and_run(
-    target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
+    target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: EarlierRuns
 ) -> int:
     """Try every account and check the servers' settings by the conformance rules. Then run the rounds and judge them.
 

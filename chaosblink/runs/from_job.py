@@ -29,7 +29,7 @@ from chaosblink.platforms.kubernetes import described_rights, file_objects
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.job import USER_FILES_FOLDER, DescribedJob
 from chaosblink.platforms.kubernetes.names import GRANTED_FILE, WITHOUT_RULES_FILE
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording import traits
 from chaosblink.runs import jobs, locustfiles, rule_verdicts, run_folder
 from chaosblink.runs.jobs import Progress
@@ -54,7 +54,7 @@ def run(
     chosen: list[Experiment],
     options: Options,
     progress: Progress,
-    earlier: Earlier,
+    earlier: EarlierRuns,
     amend: Callable[[list[Path]], None] = lambda _: None,
     repeat_with: str = "",
     with_rules: bool = True,

@@ -19,10 +19,11 @@ from chaosblink.experiments import resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording.files import PAGE
 from chaosblink.report import highest_load
-from chaosblink.report.highest_load import Search, Step
+from chaosblink.report.highest_load import LoadSearch, LoadStep
+from chaosblink.report.highest_load_page import write_search
 from chaosblink.runs import capacity, rates, run_folder, trial_clients
 from chaosblink.system.limits import allowed_cores
 from chaosblink.waiting import Timeout, until
@@ -35,7 +36,7 @@ HEALS_WITHIN_S = 180.0
 ONE_EXPERIMENT = "--find-load needs one experiment with one fault: name it, as `chaosblink run --list` shows it"
 
 
-def check_options(options: Options, earlier: Earlier) -> None:
+def check_options(options: Options, earlier: EarlierRuns) -> None:
     """Raise PlatformError for options that make no sense in a search."""
     others = {
         "--load": options.load,
@@ -67,32 +68,32 @@ def find_highest_load(
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
     with target.hold():
         capacity_per_s = capacity.measure_requests_per_s(target, progress)
-    search = Search(
+    search = LoadSearch(
         experiment.name, experiment.title, capacity_per_s, cores=allowed_cores(), shares_cores=_shares_cores(target)
     )
     folder = run_folder.reserve_folder(f"{target.kind}-highest-load")
     folder.mkdir(parents=True, exist_ok=True)
 
-    def try_load(load: float) -> Step:
+    def try_load(load: float) -> LoadStep:
         progress(f"trying {load:g} of {capacity_per_s:.0f} requests a second")
-        step_folder = folder / highest_load.folder_of(load)
+        step_folder = folder / highest_load.folder_name(load)
         if step_folder.exists():
             progress("this is the second try, because service was not normal before the fault")
             step_folder.rename(f"{step_folder}-first-try")
         run_once(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), step_folder)
-        return highest_load.step_of(step_folder, load, _wait_for_health(target, experiment, progress))
+        return highest_load.read_step(step_folder, load, _wait_for_health(target, experiment, progress))
 
     try:
         for each in bisection(capacity_per_s, try_load):
             search.steps.append(each)
         search = replace(search, finished=True)
     finally:
-        click.echo(f"\n{' '.join(search.sentences())}\nreport: {highest_load.write(folder, search)}")
+        click.echo(f"\n{' '.join(search.sentences())}\nreport: {write_search(folder, search)}")
         run_folder.write_verdict_file("PASSED" if search.succeeded else "FAILED", folder / PAGE)
     return 0 if search.succeeded else 1
 
 
-def bisection(capacity_per_s: float, try_load: Callable[[float], Step]) -> Iterator[Step]:
+def bisection(capacity_per_s: float, try_load: Callable[[float], LoadStep]) -> Iterator[LoadStep]:
     """Yield the steps. The search ends early if the platform does not recover, because no later step could begin."""
     low_percent = 0.0
     high_percent = 100.0

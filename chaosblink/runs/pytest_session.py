@@ -14,11 +14,11 @@ from typing import Any
 from chaosblink.judgement.deciding import outcome
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.publish import joining
-from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import is_strict
 from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, OWN_TESTS_LABEL, Judgement
-from chaosblink.report.wording import sentence
+from chaosblink.report.wording import promise_sentence
 
 _LONGEST = 600
 """Characters of a test's message in the report."""
@@ -29,11 +29,11 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
 
     Return its exit code, its text for the terminal, and the failures that pytest does not know of.
     """
-    joining.join(runs, folder)
+    joining.join_runs(runs, folder)
     record(folder, tests)
-    page = publish(folder)
+    page = judge_and_report(folder)
     with redirect_stdout(io.StringIO()) as text:
-        print_table(folder)
+        print_run_summary(folder)
         print(f"report: {page}")
     result = outcome.decide(folder)
     a_test_has_failed = any(test["failed"] for test in tests)
@@ -41,7 +41,9 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
     for verdict in result.verdicts:
         pytest_knows_it = verdict.component == OWN_TESTS_LABEL and a_test_has_failed
         if verdict.key in result.failing and not pytest_knows_it:
-            failures[verdict.key.lstrip("/")] = f"{sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
+            failures[verdict.key.lstrip("/")] = (
+                f"{promise_sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
+            )
     return {"exit_code": result.code, "text": text.getvalue().strip(), "failures": failures}
 
 

@@ -18,7 +18,7 @@ from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import GO_FILE
-from chaosblink.report.console import RoundLine
+from chaosblink.report.progress import RoundLine
 from chaosblink.runs import evidence, false_start, health_check, scratch, scratch_ledger
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.login_handover import LoginHandover

@@ -120,7 +120,7 @@ class Session:
         loses_a_node = any(each.takes_a_node for each in possible)
         self._rates = run_rates.choose(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
         load_facts = rate_facts(self._rates) if possible else {}
-        offered_facts = {scope.OFFERED: resolver.count_offered(target, chosen)}
+        offered_facts = {scope.EXPERIMENTS_OFFERED_KEY: resolver.count_offered(target, chosen)}
         self.folder = run_folder.create(target, recorded_options, folder=folder, facts=load_facts | offered_facts)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         run_promises.store_promises(self.folder, resolved.promises)

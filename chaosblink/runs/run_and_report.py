@@ -19,21 +19,21 @@ from chaosblink.judgement import reruns
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
 from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN, EXIT_INTERRUPTED
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.earlier import Earlier
-from chaosblink.publish.outputs import render
+from chaosblink.publish.earlier import EarlierRuns
+from chaosblink.publish.outputs import write_report
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.report import highest_load, outcome_words
 from chaosblink.report.overview import summary
-from chaosblink.report.terminal import Terminal
+from chaosblink.report.progress import ProgressDisplay
 from chaosblink.runs import load_search, rates, run_folder
 from chaosblink.runs.own_trouble import retry_if_disk_full
 from chaosblink.runs.run import Progress, Session, open_session
 from chaosblink.system import plugins
 
 
-def check_options(options: Options, earlier: Earlier) -> None:
+def check_options(options: Options, earlier: EarlierRuns) -> None:
     """Raise PlatformError for options that contradict each other."""
     if options.load is not None:
         rates.parse_load_option(options.load)
@@ -50,7 +50,7 @@ def run_experiments(
     chosen: list[Experiment],
     options: Options,
     progress: Progress,
-    earlier: Earlier,
+    earlier: EarlierRuns,
     *,
     afterwards: Callable[[Path], None] | None = None,
 ) -> int:
@@ -85,8 +85,8 @@ def _record_unconfirmed_failures(first: Path, repeated: tuple[str, ...]) -> None
     """Store which failures of the first run its second run has tried and not confirmed."""
     with circumstances.editing(first) as stored:
         stored.passed_again = not_confirmed(decide(first), decide(reruns.second_run_folder(first)), repeated)
-    click.echo(f"The first run failed, and its report stays so: {render(first)}")
-    click.echo("\n".join(outcome_words.notes(decide(first))))
+    click.echo(f"The first run failed, and its report stays so: {write_report(first)}")
+    click.echo("\n".join(outcome_words.outcome_notes(decide(first))))
 
 
 def _run_once(
@@ -94,11 +94,11 @@ def _run_once(
     experiments: list[Experiment],
     options: Options,
     folder: Path,
-    earlier: Earlier | None = None,
+    earlier: EarlierRuns | None = None,
     afterwards: Callable[[Path], None] | None = None,
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
-    terminal = Terminal({each.name: each.title for each in experiments})
+    terminal = ProgressDisplay({each.name: each.title for each in experiments})
     try:
         with open_session(target, experiments, options, terminal.show, folder) as session:
             terminal.expect(session.usual_rounds())
@@ -132,14 +132,14 @@ def _run_plugin_suites(session: Session) -> None:
             )
 
 
-def finish_downloaded_run(code: int, folders: list[Path], earlier: Earlier) -> int:
+def finish_downloaded_run(code: int, folders: list[Path], earlier: EarlierRuns) -> int:
     """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
-    is_load_search = any(map(highest_load.is_in, folders))
+    is_load_search = any(map(highest_load.is_search_folder, folders))
     if is_load_search or not folders:
         return code
     first_run = min(folders)  # another folder is the second run of `--confirm`
     for folder in folders:
-        render(folder, earlier=earlier if folder == first_run else replace(earlier, baseline=None))
-        if compared := summary.read(folder).comparison:
+        write_report(folder, earlier=earlier if folder == first_run else replace(earlier, baseline=None))
+        if compared := summary.read_summary(folder).comparison:
             click.echo(compared)
     return decide(first_run).code or code

@@ -37,7 +37,7 @@ from chaosblink.system.state import nearest_existing, why_unwritable
 from chaosblink.system.version import commit
 
 if TYPE_CHECKING:
-    from chaosblink.publish.earlier import Earlier
+    from chaosblink.publish.earlier import EarlierRuns
 
 CWD_REMOVED_ERROR = "the current folder has been removed: go to another one"
 MIN_FREE_MB = 20
@@ -158,11 +158,11 @@ def create(
     return run
 
 
-def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None:
+def write_and_print_report(folder: Path, earlier: EarlierRuns | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
     from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.reruns import SECOND_RUN_SUFFIX
-    from chaosblink.publish.outputs import print_table, publish
+    from chaosblink.publish.outputs import judge_and_report, print_run_summary
 
     if context := click.get_current_context(silent=True):
         context.meta.setdefault(RESULT_FOLDER_KEY, folder)
@@ -171,11 +171,11 @@ def write_and_print_report(folder: Path, earlier: Earlier | None = None) -> None
     if is_new:
         # The rounds have already removed the secrets from their recordings, which are the .jsonl files.
         evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")
-        page = publish(folder, earlier)
+        page = judge_and_report(folder, earlier)
     if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):  # our caller adds further results, and then prints them all
         return
     if is_new:
-        print_table(folder)
+        print_run_summary(folder)
     click.echo(f"report: {page}")
     is_confirming_run = folder.name.endswith(
         SECOND_RUN_SUFFIX

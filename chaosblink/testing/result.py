@@ -58,9 +58,9 @@ class Result:
         A test that `chaosblink run` has started itself passes one experiment's `verdicts` instead, and we compute it.
         """
         if content is None:
-            from chaosblink.publish.result import result
+            from chaosblink.publish.result import build_result
 
-            content = result(folder, verdicts)
+            content = build_result(folder, verdicts)
         self._content = content
         self.experiments: list[str] = content["experiments"]
         self._fails_untimed = content["strict"] and verdicts is None

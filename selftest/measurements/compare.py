@@ -45,7 +45,7 @@ LAG, FAILED, CPU, ROUND, SURVIVES, KIND = FIGURES = (
 def figures(folder: Path) -> dict[str, str]:
     """Return the figures that a local run, a run on kind or a search for the highest load provides."""
     if (file := folder / HIGHEST_LOAD).exists():
-        search = msgspec.json.decode(file.read_bytes(), type=highest_load.Search)
+        search = msgspec.json.decode(file.read_bytes(), type=highest_load.LoadSearch)
         cut = "" if search.finished else " (cut short)"
         return {SURVIVES: f"{search.highest:g} of {search.capacity:.0f} requests a second{cut}"}
     check_folder(folder)

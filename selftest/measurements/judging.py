@@ -16,7 +16,7 @@ from pathlib import Path
 import click
 
 from chaosblink.history import read_requests
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import ARRIVALS, LOCUST_REQUESTS
 
 
@@ -39,7 +39,7 @@ def judged(run: Path, times: int) -> str:
             sum(multiply(one, times) for one in copy.glob(f"*/round-*/{name}")) for name in (LOCUST_REQUESTS, ARRIVALS)
         )
         began = time.process_time()
-        publish(copy)
+        judge_and_report(copy)
         seconds, mib = time.process_time() - began, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     return f"{times} times the load, {requests:,} requests: {seconds:.1f} s of CPU, {mib:.0f} MiB"
 

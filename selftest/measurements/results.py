@@ -24,10 +24,13 @@ from chaosblink.recording.files import PLAN, VERDICTS
 from chaosblink.recording.recorded_run import Run, check_folder, is_strict, read_run
 from chaosblink.recording.run_facts import SHARDS
 from chaosblink.recording.verdicts import FAIL, NOT_TIMED, UNKNOWN, Verdict
-from chaosblink.report.cells import AFTER, NOT_MEASURED, data_cell, logins_cell
-from chaosblink.report.conditions import text
+from chaosblink.report.cells import NOT_MEASURED
+from chaosblink.report.cells.data import data_cell
+from chaosblink.report.cells.logins import logins_cell
+from chaosblink.report.json_text import json_as_text
+from chaosblink.report.markdown import escape_markdown
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures, measure_run
-from chaosblink.report.terminal import plain
+from chaosblink.report.rounds.outages import LIMIT_SUFFIXES
 from chaosblink.system import text_files, yaml_files
 from chaosblink.system.locations import EXPERIMENTS_FOLDER, ROOT
 
@@ -125,8 +128,8 @@ def _method(result: Result) -> str:
     """Return a run's command, its machine and Vault's product."""
     facts = result.run.facts
     machine, vault = facts.get("machine") or {}, str((facts.get("versions") or {}).get("vault", ""))
-    size = f"{text(machine.get('cores'))} cores, {text(machine.get('memory_gib'))} GiB"
-    return f"{_command(result.run)} on {plain(', '.join(filter(None, [size, machine.get('system'), vault])))}"
+    size = f"{json_as_text(machine.get('cores'))} cores, {json_as_text(machine.get('memory_gib'))} GiB"
+    return f"{_command(result.run)} on {escape_markdown(', '.join(filter(None, [size, machine.get('system'), vault])))}"
 
 
 def _command(run: Run) -> str:
@@ -149,7 +152,7 @@ def _table(results: Results) -> str:
     rows = [[f"`{name}`", *(cell(mine) for cell in CELLS.values())] for name, mine in _grouped(results, _name).items()]
     runs = list({each.run.folder: each for each in results}.values())
     methods = "; ".join(_grouped(runs, _method))
-    commits = " and ".join(_grouped(runs, lambda each: plain(text(each.run.facts.get("commit")))))
+    commits = " and ".join(_grouped(runs, lambda each: escape_markdown(json_as_text(each.run.facts.get("commit")))))
     red = f"{sum(each.in_red_run for each in runs)} of {len(runs)} ({_tally(each.run_outcome for each in runs)})"
     lines = [f"| {' | '.join(row)} |" for row in [["experiment", *CELLS], *rows]]
     caption = f"Method: {methods}, at commit {commits}. Red runs: {red}."
@@ -166,7 +169,7 @@ def _without_writes(results: Results) -> str:
     rounds = [away for each in found for away in (*each.rounds, *each.not_counted)]
     if not rounds:
         return NOT_MEASURED
-    bounds = (format_duration(each.bound) + AFTER.get(each.checker, "") for each in found if each.bound)
+    bounds = (format_duration(each.bound) + LIMIT_SUFFIXES.get(each.checker, "") for each in found if each.bound)
     limit = ", ".join(dict.fromkeys(bounds))
     said = _median_and_worst([away.ms for away in rounds], all(away.complete for away in rounds))
     return f"{said} ({limit})" if limit else said

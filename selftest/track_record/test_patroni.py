@@ -42,6 +42,6 @@ def test_retaken_leader_key(version: str, tmp_path: Path, told: list[str]) -> No
     told.append(f"{lost.measured.max} acknowledged writes lost")
     assert verdicts["fault-bites"].verdict == "pass", done.stdout
     assert lost.verdict == ("fail" if version == BAD else "pass"), done.stdout
-    [fault] = summary.read(run).faults
+    [fault] = summary.read_summary(run).faults
     assert "until a standby led" in fault.explanation
     assert ("took the lead back" in fault.evidence) == (version == BAD)

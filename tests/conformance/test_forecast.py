@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
-from chaosblink.report.clusters import Clusters
+from chaosblink.report.clusters import ClusterReports
 from chaosblink.report.readiness import ConformanceReport
 
 
@@ -55,7 +55,7 @@ def test_the_answer_comes_first(results, answer, verdict, code, tmp_path, monkey
     monkeypatch.setenv("COLUMNS", "200")
     found, answer = readiness(*results), f"If db1 dies, {answer}."
     assert (found.text().splitlines()[0], found.verdict, found.exit_code) == (answer, verdict, code)
-    assert answer in Clusters([found]).write(tmp_path).read_text()
+    assert answer in ClusterReports([found]).write(tmp_path).read_text()
     assert next(iter(json.loads((tmp_path / "conformance.json").read_text()).items())) == ("answer", answer)
     assert ("<failure" in (tmp_path / "junit.xml").read_text()) == bool(code)
 
@@ -68,14 +68,14 @@ def test_a_pass_needs_a_successor_unless_that_rule_is_off(status, code):
 @pytest.mark.parametrize("results", [[], [result(OFF, Step.CHOOSE)]], ids=["no rule", "all off"])
 def test_no_pass_without_a_rule_that_holds(results, tmp_path):
     found = readiness(*results)
-    Clusters([found]).write(tmp_path)
+    ClusterReports([found]).write(tmp_path)
     assert (found.verdict, found.exit_code) == ("INCONCLUSIVE", 2)
     assert "<failure" in (tmp_path / "junit.xml").read_text()
 
 
 def test_a_broken_cluster_outweighs_one_that_cannot_be_judged():
     ready, broken, unchecked = (readiness(NAMED, result(status)) for status in (PASS, FAIL, NOT_CHECKED))
-    assert (Clusters([ready, unchecked]).exit_code, Clusters([unchecked, broken]).exit_code) == (2, 1)
+    assert (ClusterReports([ready, unchecked]).exit_code, ClusterReports([unchecked, broken]).exit_code) == (2, 1)
 
 
 def test_a_store_without_a_leader_needs_no_successor():
@@ -87,13 +87,17 @@ def test_a_store_without_a_leader_needs_no_successor():
 @pytest.mark.parametrize("name", ["caf\udce9", "caf\uffff"], ids=["Latin-1", "no character"])
 def test_a_files_name_spoils_no_report(name, tmp_path):
     found = replace(readiness(NAMED), cluster=name, source=f"{name}.yaml", options=f"--platform {name}.yaml")
-    assert "caf" in Clusters([found, found]).write(tmp_path).read_text()
+    assert "caf" in ClusterReports([found, found]).write(tmp_path).read_text()
     assert ElementTree.parse(tmp_path / "junit.xml").find(".//property").get("value") == "caf? (caf?.yaml)"
 
 
 def test_no_proof_names_the_file_that_was_checked(tmp_path):
     found = readiness(result(FAIL, why="it is wrong"))
-    for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
+    for text in (
+        found.text(),
+        ClusterReports([found]).write(tmp_path).read_text(),
+        (tmp_path / "junit.xml").read_text(),
+    ):
         assert "on a test installation" in text
         assert "run --platform live.yaml" not in text
 
@@ -101,5 +105,5 @@ def test_no_proof_names_the_file_that_was_checked(tmp_path):
 @pytest.mark.parametrize("step", Step)
 def test_a_rule_that_ready_needs_is_not_examined_if_it_is_off(step, tmp_path):
     found, said = readiness(NAMED, result(OFF, step)), "the rule db-rule, which is turned off"
-    for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), found.stored()["not_examined"]):
+    for text in (found.text(), ClusterReports([found]).write(tmp_path).read_text(), found.stored()["not_examined"]):
         assert (said in text) == (step <= Step.COMMIT)

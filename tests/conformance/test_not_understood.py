@@ -14,7 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import readiness as in_a_round
 from chaosblink.platforms.file import platform_file
 from chaosblink.recording import readiness as stored
-from chaosblink.report.clusters import Clusters
+from chaosblink.report.clusters import ClusterReports
 from chaosblink.report.readiness import ConformanceReport
 from tests.support.user_commands import written
 
@@ -45,7 +45,11 @@ def test_it_makes_the_verdict_inconclusive(tmp_path):
     found, named = readiness(*HOOK), "hook on db1, db2 (it may refuse)"
     assert (readiness().verdict, found.verdict, found.exit_code) == ("READY", "INCONCLUSIVE", 2)
     assert "`rules_off: {db-understood/hook: REASON}`" in found.text()
-    for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
+    for text in (
+        found.text(),
+        ClusterReports([found]).write(tmp_path).read_text(),
+        (tmp_path / "junit.xml").read_text(),
+    ):
         assert named in text
     assert json.loads((tmp_path / "conformance.json").read_text())["not_understood"] == [named]
 

@@ -86,5 +86,5 @@ def test_a_round_of_an_earlier_release_keeps_its_verdicts():
 def test_the_page_says_what_was_really_sent():
     rounds = [loaded(20), loaded(10)]
     rounds[0].operations += around([("ok", 5)], USER_LOCUSTFILE_PATH, 250) + around([("ok", 5)], "http-shop/read", 200)
-    said = stated_load.really_sent([*map(measured.sent_rates, rounds)])
+    said = stated_load.describe_sent_load([*map(measured.sent_rates, rounds)])
     assert said == "Requests really sent each second: 4 by your locustfile, 5 to your paths, 10 to 20 by Locust."

@@ -13,7 +13,7 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers.leaders import roles_by_store
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import judge
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
@@ -77,12 +77,12 @@ def test_the_report_names_the_trouble_and_shows_only_the_figures_of_the_sound_at
     add(spoilt, gold, 1, dead="disk")
     add(spoilt, gold, 2)
     add(sound, gold, 1)
-    assert WHY in publish(spoilt).read_text()
-    publish(sound)
-    [told], [expected] = (summary.read(run).faults for run in (spoilt, sound))
+    assert WHY in judge_and_report(spoilt).read_text()
+    judge_and_report(sound)
+    [told], [expected] = (summary.read_summary(run).faults for run in (spoilt, sound))
     assert (told.writes, told.logins, told.data.verdict) == (expected.writes, expected.logins, "pass")
     assert told.data.measured.partition(";")[0] == "none"
-    assert [WHY in line for line in summary.read(spoilt).timed_again] == [True]
+    assert [WHY in line for line in summary.read_summary(spoilt).timed_again] == [True]
 
 
 def test_roles_are_read_without_the_rounds_settings() -> None:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from chaosblink.judgement.verdicts import judge
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import OPTIONAL_RECORDINGS
 from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.report.overview import summary
@@ -71,5 +71,7 @@ def test_a_custom_experiment_must_lose_no_write(breakage: str, word: str, lost: 
     (tmp_path / "run.json").write_text(json.dumps({"records": OPTIONAL_RECORDINGS}))
     words = {each.promise: each.verdict for each in judge(tmp_path)}
     assert (words["own-postgresql-loses-nothing"], words["own-vault-loses-nothing"]) == (word, "pass")
-    publish(tmp_path)
-    assert summary.read(tmp_path).faults[0].data.measured == f"{lost}; 446 not checked"  # stock writes have no ids
+    judge_and_report(tmp_path)
+    assert (
+        summary.read_summary(tmp_path).faults[0].data.measured == f"{lost}; 446 not checked"
+    )  # stock writes have no ids

@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.one_round import judge_promise
 from chaosblink.maintenance import unseen_stores
 from chaosblink.recording import unseen as checkers_unseen
-from chaosblink.report.rounds.maintenance import watched
+from chaosblink.report.rounds.maintenance import maintenance_view
 
 TENTH = 100_000_000
 PATH = "postgresql/persistent"
@@ -69,7 +69,7 @@ def test_may_lose_counts_from_each_interruption(lost, verdict):
 
 
 def test_the_timeline_shows_what_followed_a_line():
-    found = watched(recording(lost=[199]))
+    found = maintenance_view(recording(lost=[199]))
     assert [(round(each.seconds, 1), each.text) for each in found.timeline if " is " not in each.text][:4] == [
         (9.9, "stop a"),
         (9.9, "postgresql: lost 1 write, acknowledged from now until 9.9 s"),

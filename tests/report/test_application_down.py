@@ -7,7 +7,7 @@ import pytest
 
 from chaosblink.history import SERVER_STATES_EVENT, Event, FinalRead
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.rounds.figures import round_figures
 from tests.support import answers
 from tests.support.recordings.evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
 from tests.support.synthetic_history import SECOND, T0, a_round
@@ -40,7 +40,7 @@ def a_run(back_s, state="running"):
         promised("durability", "pass", 0, stores="under-fault"),
         promised("durability", "unknown", None, stores="http-orders"),
     ]
-    return judged, [figures(a_round([*stored, *writes(ORDERS, back_s)], events, reads, victims=[OLD]))]
+    return judged, [round_figures(a_round([*stored, *writes(ORDERS, back_s)], events, reads, victims=[OLD]))]
 
 
 @pytest.mark.parametrize(("back_s", "down"), [(99, "was still down after 40 s"), (20, "was down for 20.1 s")])

@@ -11,7 +11,7 @@ from chaosblink.judgement import attempts, promises
 from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
@@ -33,11 +33,11 @@ def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_pa
     (tmp_path / "plan.json").write_text(json.dumps({"seed": 1, "rounds": [planned]}))
     (tmp_path / "run.json").write_text("{}")
 
-    page = publish(tmp_path).read_text()
+    page = judge_and_report(tmp_path).read_text()
 
     [writes] = [each for each in read_verdicts(tmp_path) if each.promise == "postgresql-writes-back"]
     assert (writes.verdict, writes.measured.n, list(writes.not_counted)) == ("pass", 1, ["1"])
-    [again] = summary.read(tmp_path).timed_again
+    [again] = summary.read_summary(tmp_path).timed_again
     assert "round 1: the machine left it untimed" in again
     assert "(repeats 1)" in page
     assert "in a round that did not count" in page

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from chaosblink.history import Event, Operation, Outcome
 from chaosblink.report.graphs import chart_round
+from chaosblink.report.graphs.latency import failure_marks, latency_by_bin
 
 MS = 1_000_000
 
@@ -16,13 +17,13 @@ def operation(start_ms: int, outcome: Outcome = "ok", took_ms: int = 3) -> Opera
 
 def test_misses_count_every_operation_that_did_not_succeed() -> None:
     operations = [operation(at, "fail" if at % 3 else "unknown", took_ms=at % 7) for at in range(1000)]
-    rows = chart_round.misses(operations, 0, 0.05)
+    rows = failure_marks(operations, 0, 0.05)
     assert sum(row["count"] for row in rows) == 1000
     assert sum(row["count"] for row in rows if row["outcome"] == "unknown") == 334
 
 
 def test_the_latency_line_breaks_where_nothing_succeeded() -> None:
-    rows = chart_round.latencies([operation(0), operation(50, took_ms=9), operation(900)], 0, 100.0)
+    rows = latency_by_bin([operation(0), operation(50, took_ms=9), operation(900)], 0, 100.0)
     assert [row["slowest"] for row in rows] == [9.0, None, 3.0]
 
 

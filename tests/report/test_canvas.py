@@ -8,8 +8,8 @@ import pytest
 from blinkchamber.metrics_chart import metrics
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.graphs import chart_round
-from chaosblink.report.graphs.canvas import NARROW, Scale
+from chaosblink.report.graphs.canvas import NARROW_PX, Scale
+from chaosblink.report.graphs.time_series import TimeAxis
 
 
 @pytest.mark.parametrize(
@@ -29,7 +29,7 @@ def test_a_long_name_with_markup_stays_text_inside_the_drawing():
     name = '<script>alert("x")</script>' * 4
     values = enumerate([1.0, float("nan"), float("inf"), -2.0])
     told = [Event(at * 10**9, "sample", {"expression": name, "value": value}) for at, value in values]
-    drawn = metrics(Round("x", 1, Path(), metrics=told), chart_round.Window(0, -2.0, 9.0, 5.0))
+    drawn = metrics(Round("x", 1, Path(), metrics=told), TimeAxis(0, -2.0, 9.0, 5.0))
     [label] = [each for each in ElementTree.fromstring(drawn.narrow).findall("{*}text") if each.text == name]
-    assert float(label.get("font-size")) * len(name) / 2 < NARROW
+    assert float(label.get("font-size")) * len(name) / 2 < NARROW_PX
     assert "nan" not in drawn.narrow

@@ -7,8 +7,8 @@ import pytest
 
 from chaosblink.history import Event, append_records
 from chaosblink.report.diagnosis import clues
-from chaosblink.report.diagnosis.explanation import OutageStage
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.diagnosis.outage_stages import OutageStage
+from chaosblink.report.rounds.figures import round_figures
 from tests.support.synthetic_history import T0, a_round, around
 
 STAGE = OutageStage("leader", 0, 50_000, "until a standby led", unexplained=True)
@@ -22,7 +22,7 @@ def recorded(tmp_path):
 
 def told(recorded, *lines, stage=STAGE):
     (recorded.folder / "logs" / "a.log").write_text("\n".join(lines))
-    return " ".join(clues.of_outage(figures(recorded), [stage]))
+    return " ".join(clues.describe_unexplained_time(round_figures(recorded), [stage]))
 
 
 @pytest.mark.parametrize(("before", "after"), [("23:59", "00:00"), ("05:29", "05:30"), ("15:59", "16:00")])
@@ -71,7 +71,7 @@ def test_a_missing_victim_is_quoted_before_noisier_servers(recorded):
     for name in "abcde":
         (recorded.folder / "logs" / f"{name}.log").write_text(f"00:00:30 ERROR {name} is noisy")
     (recorded.folder / "logs" / "postgresql-0.log").write_text("00:00:49 FATAL: no password")
-    [said] = clues.of_missing_server(recorded)
+    [said] = clues.describe_missing_server(recorded)
     assert 'lacked a server: postgresql-0: "no password"; a: ' in said
 
 

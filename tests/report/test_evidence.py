@@ -11,9 +11,9 @@ from chaosblink.history import SERVER_STATES_EVENT, Event, WallClock, append_rec
 from chaosblink.judgement.checkers.server_copies import WriteTally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.recording import traits
-from chaosblink.report.diagnosis.likely_settings import advice_for, evidence_of
-from chaosblink.report.overview.fault_row import about_disk, about_lag
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.diagnosis.likely_settings import advice_on_settings, worst_round_evidence
+from chaosblink.report.overview.fault_notes import describe_disk_fault, warn_of_untried_lag
+from chaosblink.report.rounds.figures import round_figures
 from chaosblink.runs import evidence
 from tests.support.recordings.evidence import BEFORE, CLOCK, FAILOVER, NEW, OLD, ORDERS, SETTINGS, losing, says, write
 from tests.support.synthetic_history import SECOND, T0, a_round, around
@@ -25,8 +25,8 @@ TAKES_BACK = [*BEFORE, *says(NEW, "primary", 5, 20), *says(NEW, "standby", 20, 4
 
 def told(recorded, stores="all", verdict="fail"):
     row = {"experiment": "any", "promise": "a", "verdict": verdict, "why": "round 1: 1 lost", "measured": {}}
-    judged, rounds = [a_verdict(row, SimpleNamespace(arguments={"stores": stores}))], [figures(recorded)]
-    return " ".join([evidence_of(judged, rounds), *advice_for(SETTINGS, judged, rounds)])
+    judged, rounds = [a_verdict(row, SimpleNamespace(arguments={"stores": stores}))], [round_figures(recorded)]
+    return " ".join([worst_round_evidence(judged, rounds), *advice_on_settings(SETTINGS, judged, rounds)])
 
 
 @pytest.mark.parametrize("component", ["postgresql", "servers"])
@@ -103,27 +103,27 @@ def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication(
 def killed(*lost):
     recorded = losing([*lost], FAILOVER)
     recorded.fault_events("bitten")[0].data.update(fault="kill", victims=[OLD], **traits.timeline_data("kill"))
-    return figures(recorded)
+    return round_figures(recorded)
 
 
 def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
     one = killed()
-    assert not [*about_disk([one])]
+    assert not [*describe_disk_fault([one])]
     one.recorded.fault_events("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
     one.recorded.events.append(Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]}))
-    assert [*about_disk([one, one])] == ["db1 was stuck.", "The full disk was simulated. A real one differs."]
+    assert [*describe_disk_fault([one, one])] == ["db1 was stuck.", "The full disk was simulated. A real one differs."]
 
 
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
     kept, name = [killed()], "postgresql-primary-lag-kill"
-    [warning] = about_lag(SETTINGS, kept, [])
+    [warning] = warn_of_untried_lag(SETTINGS, kept, [])
     assert warning.endswith(f"with lagging replicas, which can lose writes (`{name}`).")
-    assert not [*about_lag(SETTINGS, kept, [name])]
-    assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
-    assert not [*about_lag(SETTINGS, [killed(write(-0.1, OLD))], [])]
+    assert not [*warn_of_untried_lag(SETTINGS, kept, [name])]
+    assert not [*warn_of_untried_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
+    assert not [*warn_of_untried_lag(SETTINGS, [killed(write(-0.1, OLD))], [])]
 
 
 @pytest.mark.parametrize(("kind", "lost", "warns"), [("plain", 0, True), ("plain", 1, False), ("confirmed", 0, False)])
 def test_plain_writes_beside_confirmed_ones_get_that_warning_too(kind, lost, warns):
     one = replace(killed(), only_confirmed=True, kinds_of_writes={kind: WriteTally(9, lost, None)})
-    assert ("lagging replicas" in "".join(about_lag(None, [one], []))) == warns
+    assert ("lagging replicas" in "".join(warn_of_untried_lag(None, [one], []))) == warns

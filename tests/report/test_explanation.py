@@ -9,14 +9,14 @@ from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, FailoverWait
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.impact.downtime import downtimes_worst_first
 from chaosblink.products.postgresql.waits import patroni_waits
-from chaosblink.publish.outputs import render
+from chaosblink.publish.outputs import write_report
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import traits
-from chaosblink.report.diagnosis.causes import PRICE
-from chaosblink.report.diagnosis.explanation import NOT_READ, explained
+from chaosblink.report.diagnosis.explanation import SETTINGS_NOT_READ, explain_outage
+from chaosblink.report.diagnosis.outage_causes import SHORTER_TIMEOUT_CAUTION
+from chaosblink.report.markdown import summary_markdown
 from chaosblink.report.overview import summary
-from chaosblink.report.rounds.figures import figures
-from chaosblink.report.terminal import markdown
+from chaosblink.report.rounds.figures import round_figures
 from chaosblink.signoff.comparison import compare
 from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role
 from tests.support.synthetic_run import build
@@ -39,7 +39,7 @@ def said(leader=9, fresh=25, pool=0, *, waits=(TTL, CHECKS), fault="kill", by="p
         fault=fault, victims=recorded.settings["victims"], **traits.timeline_data(fault)
     )
     recorded.patient, recorded.applications = more.get("patient", []), more.get("stock", [])
-    return explained(downtimes_worst_first([], [figures(recorded)])[0])[0]
+    return explain_outage(downtimes_worst_first([], [round_figures(recorded)])[0])[0]
 
 
 def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():
@@ -50,7 +50,7 @@ def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():
 
 
 @pytest.mark.parametrize(
-    "course",
+    "failover",
     [
         {"leader": 5},
         {"leader": 13},
@@ -63,8 +63,8 @@ def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():
     ],
     ids=["sooner", "later", "planned", "in order", "restarted", "our undo", "another victim", "mostly work"],
 )
-def test_a_setting_that_cannot_account_for_the_time_is_not_named(course):
-    sentence = said(**{"waits": [TTL]} | course)
+def test_a_setting_that_cannot_account_for_the_time_is_not_named(failover):
+    sentence = said(**{"waits": [TTL]} | failover)
     assert "(unexplained), then" in sentence
     assert "ttl" not in sentence
 
@@ -101,15 +101,17 @@ def test_outages_without_a_failover_or_an_end_say_so():
 
 def test_a_recording_alone_gives_the_sentence_and_one_without_waits_still_opens(tmp_path):
     run = build(tmp_path, ["postgresql-primary-kill"], rounds=1)
-    render(run)
-    [fault] = summary.read(run).faults
-    assert NOT_READ in fault.explanation
+    write_report(run)
+    [fault] = summary.read_summary(run).faults
+    assert SETTINGS_NOT_READ in fault.explanation
     wait = FailoverWait(LEADER_STAGE, 0, fault.spent[0].end_ms, "It <b>waits", ("a<b",))
     [file] = run.glob("*/round-01/round.json")
     file.write_text(json.dumps(json.loads(file.read_text()) | {"waits": [asdict(wait)]}))
-    page = render(run).read_text()
+    page = write_report(run).read_text()
     assert "It &lt;b&gt;waits (<code>a&lt;b</code>)" in page
-    assert PRICE[:-1] not in page + "".join(markdown(summary.read(run))), "a kept promise needs no advice"
+    assert SHORTER_TIMEOUT_CAUTION[:-1] not in page + "".join(summary_markdown(summary.read_summary(run))), (
+        "a kept promise needs no advice"
+    )
 
 
 def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():

@@ -16,16 +16,17 @@ from chaosblink.judgement.checkers.facts import ErrorGroup, Fact, What, format_d
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.verdicts import judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
-from chaosblink.publish.outputs import print_table, publish
-from chaosblink.publish.snapshots import take
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
+from chaosblink.publish.snapshots import take_snapshot
 from chaosblink.recording import own_tests, summary_file
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.snapshot import lowest_rate_in_words
 from chaosblink.recording.verdicts import Measured, Verdict
-from chaosblink.report.overview import summary, view
-from chaosblink.report.rounds.figures import figures, measure_run
-from chaosblink.report.terminal import markdown
+from chaosblink.report.markdown import summary_markdown
+from chaosblink.report.overview import summary
+from chaosblink.report.overview.fault_view import fault_details, figure_and_small_print
+from chaosblink.report.rounds.figures import measure_run, round_figures
 from tests.support import answers
 from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS
@@ -45,7 +46,7 @@ def judged(folder):
     run, experiments = measure_run(read_run(folder))
     run.facts["settings"] = SETTINGS
     told = summary.summarise(run, rows, experiments)
-    return rows, told, take(run, rows, experiments, told)
+    return rows, told, take_snapshot(run, rows, experiments, told)
 
 
 def conclusions(told):
@@ -115,14 +116,14 @@ def run(tmp_path_factory):
     (folder / CONFORMANCE).write_text(json.dumps([conformance_test(*each) for each in tests]))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(get_checker("residue"), "judge", lambda *_: Finding("fail", 1, "a {lock} is left"))
-        publish(folder)
+        judge_and_report(folder)
     return folder
 
 
 @pytest.fixture
 def outputs(run, capsys):
     """The terminal, the first page and summary.md."""
-    print_table(run)
+    print_run_summary(run)
     page = first_page(run / "index.html")
     job = (run / "summary.md").read_text().replace("\\", "")
     return [" ".join(text.split()) for text in (capsys.readouterr().out, page, job)]
@@ -181,14 +182,17 @@ def test_a_test_that_should_have_run_is_named_and_one_for_other_platforms_is_onl
 @pytest.mark.parametrize(("verdict", "quotes"), [("pass", False), ("fail", True)])
 def test_a_kept_row_quotes_no_log(run, verdict, quotes):
     fault = replace(FAULT, verdict=verdict, clues=["CONFIG REWRITE executed"])
-    for shown in (markdown(replace(summary.read(run), faults=[fault])), printed(verdict=verdict, clues=fault.clues)):
+    for shown in (
+        summary_markdown(replace(summary.read_summary(run), faults=[fault])),
+        printed(verdict=verdict, clues=fault.clues),
+    ):
         assert ("CONFIG REWRITE" in " ".join(shown)) == quotes
-    assert [note.text for note in view.details(fault, in_full=True)] == fault.clues
+    assert [note.text for note in fault_details(fault, in_full=True)] == fault.clues
 
 
 def test_a_time_without_a_limit_says_so():
     writes = answers.writes([], [after_a_kill(1)])
-    assert view.cell(writes) == ("12.2 s", "no limit")
+    assert figure_and_small_print(writes) == ("12.2 s", "no limit")
     assert "12.2 s, no limit" in str(printed(writes=writes))
 
 
@@ -196,7 +200,7 @@ def test_so_does_a_client_library_that_hangs_while_our_writers_go_on():
     recorded = a_round(around([("ok", 5)], "postgresql/fresh", 50))
     recorded.applications = [Operation("postgresql/pool", "write", "1", T0, T0, T0 + 60 * SECOND, "ok")]
     rounds, limit = (
-        [figures(recorded)],
+        [round_figures(recorded)],
         a_verdict({"verdict": "pass"}, SimpleNamespace(checker="applications", arguments={})),
     )
     assert answers.writes([], rounds).remarks == ["the client library pool was down for 60 s (no limit)"]

@@ -8,9 +8,9 @@ import pytest
 from chaosblink.history import Event
 from chaosblink.judgement.checkers import outage
 from chaosblink.recording import traits
-from chaosblink.report.console import _cell
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.rounds.figures import round_figures
+from chaosblink.report.terminal_table import _cell_text
 from tests.support import answers
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.verdicts import a_verdict
@@ -35,28 +35,28 @@ def broken(checker="logins", worst=1, bound=0, facts=(), **arguments):
 
 
 def finding(recorded):
-    [found] = diagnose({}, broken(), [figures(recorded)])
+    [found] = diagnose({}, broken(), [round_figures(recorded)])
     return found
 
 
 def test_one_failed_login_is_not_a_long_outage():
-    found = answers.logins(broken(), [figures(round_of(LATE))])
-    assert (_cell(found).plain, found.verdict) == ("0.5 > 0 s", "fail")
+    found = answers.logins(broken(), [round_figures(round_of(LATE))])
+    assert (_cell_text(found).plain, found.verdict) == ("0.5 > 0 s", "fail")
 
 
 def test_a_limit_that_it_breaks_is_named_with_the_time_that_was_judged():
     recorded = round_of(LATE)
     found = outage.check(recorded, 8000, ["login"])
     facts = [each.stored(1) for each in found.facts_or_note]
-    judged, rounds = broken("outage", found.measured, 8000, facts, paths=["login"]), [figures(recorded)]
+    judged, rounds = broken("outage", found.measured, 8000, facts, paths=["login"]), [round_figures(recorded)]
     cell = answers.logins(judged, rounds)
-    assert (found.verdict, cell.verdict, _cell(cell).plain) == ("fail", "fail", "0.5 s")
+    assert (found.verdict, cell.verdict, _cell_text(cell).plain) == ("fail", "fail", "0.5 s")
     assert "logins needed 10.1 s to recover for good (limit 8 s)" in cell.remarks
     assert diagnose({}, judged, rounds)[0].headline == "logins did not recover for good within 8 s"
 
 
 def test_a_time_after_the_faults_end_is_not_called_downtime_either():
-    cell = answers.logins(broken("after_heal", 9000, 12_000, paths=["login"]), [figures(round_of(LATE))])
+    cell = answers.logins(broken("after_heal", 9000, 12_000, paths=["login"]), [round_figures(round_of(LATE))])
     assert "logins needed 9 s after the fault's end to recover for good (limit 12 s)" in cell.remarks
 
 

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from chaosblink.judgement.checkers.facts import format_duration
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import SUMMARY
-from chaosblink.report.wording import anchor
+from chaosblink.report.wording import html_id
 
 DATA = Path(__file__).parents[1] / "data"
 HAND_OVER = "postgresql-switchover"
@@ -66,9 +66,9 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, Fault]
     faults: dict[str, dict[str, Fault]] = {}
     for name in RUNS:
         run = unpacked(tmp_path_factory.mktemp("recorded"), name)
-        page = publish(run).read_text()
+        page = judge_and_report(run).read_text()
         faults[name] = {
-            row["experiment"]: Fault(row, page.split(f'id="{anchor(row["experiment"])}"')[1].split("</div>\n</det")[0])
+            row["experiment"]: Fault(row, page.split(f'id="{html_id(row["experiment"])}"')[1].split("</div>\n</det")[0])
             for row in json.loads((run / SUMMARY).read_text())["faults"]
         }
     return faults

@@ -15,17 +15,18 @@ from chaosblink.judgement.checkers.logins import LoginCounts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.downtime import OUTAGE_CHECKERS, covers_a_writer, downtimes_worst_first
 from chaosblink.judgement.promises import load
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import SUMMARY
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import conditions
-from chaosblink.report.diagnosis.explanation import explained
-from chaosblink.report.outcome_words import tally
+from chaosblink.report.diagnosis.explanation import explain_outage
+from chaosblink.report.markdown import summary_markdown
+from chaosblink.report.outcome_words import count_verdicts
 from chaosblink.report.overview import first_page, summary
-from chaosblink.report.overview.strip import BOUND_AT, strip
-from chaosblink.report.rounds.figures import figures
-from chaosblink.report.terminal import markdown, print_summary
-from chaosblink.report.verdict_view import folds
+from chaosblink.report.overview.strip import LIMIT_AT_PERCENT, lay_out_strip
+from chaosblink.report.rounds.figures import round_figures
+from chaosblink.report.terminal import print_summary
+from chaosblink.report.verdict_view import promise_folds
 from tests.support.answers import logins, writes
 from tests.support.rendered_page import read
 from tests.support.synthetic_evidence import EVIDENCE, build
@@ -46,7 +47,7 @@ def round_without_writes(*spans, number=1, store="postgresql", reverted=None):
     ]
     events = [Event(T0, "fault", {"event": "bitten"})]
     events += [Event(T0 + reverted * SECOND, "fault", {"event": "reverted"})] if reverted else []
-    return figures(Round("any", number, Path("round-01"), {"component": store.split("-")[0]}, operations, events))
+    return round_figures(Round("any", number, Path("round-01"), {"component": store.split("-")[0]}, operations, events))
 
 
 def judged(promise, word="pass", worst=None, **more):
@@ -80,15 +81,15 @@ def test_a_bound_after_the_end_of_the_fault_does_not_hide_the_time_before():
     rounds = [round_without_writes((0, 25.4), store="redis-1", reverted=25)]
     found = writes(about, rounds)
     assert (found.measured, found.details) == ("25.5 s", ["back 0.4 s after the fault ended"])
-    drawn = strip(downtimes_worst_first(about, rounds)[0])
-    assert (drawn.start, drawn.fault_end, drawn.bound.at) == ("fault for 25 s", 52.5, BOUND_AT)
+    drawn = lay_out_strip(downtimes_worst_first(about, rounds)[0])
+    assert (drawn.start, drawn.fault_end, drawn.bound.at) == ("fault for 25 s", 52.5, LIMIT_AT_PERCENT)
 
 
 def test_a_bound_on_each_interruption_does_not_hide_their_sum():
     about, rounds = [judged("every-switchover-is-short")], [round_without_writes((0, 1), (3, 6), (8, 9))]
     found = writes(about, rounds)
     assert (found.measured, found.details) == ("5.1 s", ["3 interruptions of up to 3.1 s"])
-    assert strip(downtimes_worst_first(about, rounds)[0]).outages == [(0, BOUND_AT / 2)]
+    assert lay_out_strip(downtimes_worst_first(about, rounds)[0]).outages == [(0, LIMIT_AT_PERCENT / 2)]
 
 
 @pytest.mark.parametrize("about", [[], [judged("bystanders-keep-writing", worst=0)]])
@@ -112,9 +113,11 @@ def test_a_longer_round_that_did_not_count_keeps_its_figure():
 
 def test_the_bar_shows_which_share_of_the_bound_was_used():
     def drawn(*spans):
-        return strip(downtimes_worst_first([judged("postgresql-writes-back")], [round_without_writes(*spans)])[0])
+        return lay_out_strip(
+            downtimes_worst_first([judged("postgresql-writes-back")], [round_without_writes(*spans)])[0]
+        )
 
-    assert (drawn((0, 6)).outages, drawn((0, 6)).bound.at) == ([(0, BOUND_AT / 2)], BOUND_AT)
+    assert (drawn((0, 6)).outages, drawn((0, 6)).bound.at) == ([(0, LIMIT_AT_PERCENT / 2)], LIMIT_AT_PERCENT)
     for end, crosses in ((39, False), (41, True)):
         twice = drawn((0, 2), (30, end))
         [_, (start, width)] = twice.outages
@@ -126,7 +129,7 @@ def test_the_bar_shows_which_share_of_the_bound_was_used():
 
 def test_a_later_interruption_keeps_its_time():
     [downtime] = downtimes_worst_first([judged("postgresql-writes-back")], [round_without_writes((0, 4), (26, 43))])
-    later = explained(downtime)[1][-1]
+    later = explain_outage(downtime)[1][-1]
     assert (later.start_ms, later.end_ms) == pytest.approx((26_000, 43_000), abs=100)
 
 
@@ -147,8 +150,8 @@ def test_a_kept_row_says_why_a_failed_login_does_not_count():
 def run(tmp_path_factory):
     folder = build(tmp_path_factory.mktemp("evidence"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
-        publish(folder)
+        patch.setattr("chaosblink.report.experiment_view._round_in_full", lambda _: None)
+        judge_and_report(folder)
     return folder
 
 
@@ -167,8 +170,8 @@ def test_page_terminal_and_job_page_say_the_same(run, said, monkeypatch):
     monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
     page = read(run / "index.html").text
     terminal = io.StringIO()
-    print_summary(summary.read(run), Console(file=terminal, width=200))
-    for text in (page, terminal.getvalue(), " ".join(markdown(summary.read(run))).replace("\\", "")):
+    print_summary(summary.read_summary(run), Console(file=terminal, width=200))
+    for text in (page, terminal.getvalue(), " ".join(summary_markdown(summary.read_summary(run))).replace("\\", "")):
         assert said in " ".join(text.split())
 
 
@@ -188,12 +191,12 @@ def test_the_details_have_the_stage_of_each_round_and_its_evidence_as_text(run):
 
 
 def test_a_long_run_shows_the_faults_that_came_closest_and_sums_up_the_rest(run):
-    told = summary.read(run)
+    told = summary.read_summary(run)
     kept = replace(told.faults[-1], verdict="pass", broken=[], caveat="", data=replace(told.faults[0].data, figures={}))
     kept = replace(kept, two_leaders="")
     faults = [replace(kept, writes=replace(kept.writes, figures={"judged": ms, "promised": 128})) for ms in range(100)]
     faults[0] = replace(faults[0], data=replace(kept.data, figures={"lost": 1}))
-    shown = first_page.view(replace(told, faults=faults), None, None, None)
+    shown = first_page.first_page_values(replace(told, faults=faults), None, None, None)
     assert shown["faults"][:3] == [faults[0], faults[99], faults[98]]
     assert len(shown["faults"]) + len(shown["others"]) == 100
     assert shown["about_others"].startswith("None of them broke a promise or lost data. The closest used ")
@@ -205,7 +208,7 @@ def test_an_identity_node_that_restarts_is_not_called_a_leader():
     roles = [{"component": "identity", "instance": "identity-0", "role": role} for _, role in said]
     events = [Event(T0 + at * SECOND, "role", role) for (at, _), role in zip(said, roles, strict=True)]
     events.insert(1, Event(T0, "fault", {"event": "bitten", "proof": proof}))
-    found = figures(Round("identity-node-kill", 1, Path("round-01"), {"component": "identity"}, [], events))
+    found = round_figures(Round("identity-node-kill", 1, Path("round-01"), {"component": "identity"}, [], events))
     assert (found.only_restarted, found.recovery.stage("new leader").ms) == (False, None)
 
 
@@ -219,9 +222,9 @@ def test_faults_that_were_left_out_are_counted_once_and_are_not_called_unknown()
         *left_out,
         *(a_verdict({"experiment": "kill", "verdict": word}) for word in ("pass", "not run", "not run")),
     ]
-    said = tally(verdicts, left_out=["redis-master-kill"])
+    said = count_verdicts(verdicts, left_out=["redis-master-kill"])
     assert said == "1 of 1 promises kept, 1 fault and 2 promises not run"
-    assert [fold.name for fold in folds(left_out, {})] == ["Faults that were not run"]
+    assert [fold.name for fold in promise_folds(left_out, {})] == ["Faults that were not run"]
 
 
 def test_a_summary_of_an_earlier_release_still_opens(run, tmp_path):
@@ -230,8 +233,8 @@ def test_a_summary_of_an_earlier_release_still_opens(run, tmp_path):
     for fault in old["faults"]:
         del fault["stages"], fault["caveat"], fault["writes"]["details"]
     (tmp_path / SUMMARY).write_text(json.dumps(old), encoding="utf-8")
-    assert [fault.writes.measured for fault in summary.read(tmp_path).faults] == [
-        fault.writes.measured for fault in summary.read(run).faults
+    assert [fault.writes.measured for fault in summary.read_summary(tmp_path).faults] == [
+        fault.writes.measured for fault in summary.read_summary(run).faults
     ]
 
 
@@ -240,14 +243,14 @@ def test_a_platform_names_itself_and_its_stand_ins_in_its_own_words(tmp_path):
     (tmp_path / "run.json").write_text(json.dumps(facts))
     run = read_run(tmp_path)
     assert conditions.stand_ins(run) == [("Payments", "a mock")]
-    assert conditions.words(run) == {"platform": "shop", "load": "customers ordered"}
+    assert conditions.platform_phrases(run) == {"platform": "shop", "load": "customers ordered"}
 
 
 def test_an_earlier_run_with_stand_ins_gets_the_words_that_its_report_had(tmp_path):
     (tmp_path / "run.json").write_text(json.dumps({"platform": "second", "stand_ins": {"KMS": "a key"}}))
     run = read_run(tmp_path)
     assert [real for real, _ in conditions.stand_ins(run)] == ["KMS", "Failover scripts"]
-    assert conditions.words(run)["platform"] == "BlinkChamber"
+    assert conditions.platform_phrases(run)["platform"] == "BlinkChamber"
 
 
 @pytest.mark.parametrize(
@@ -262,7 +265,7 @@ def test_an_earlier_run_with_stand_ins_gets_the_words_that_its_report_had(tmp_pa
 def test_a_run_of_blinkchamber_names_its_identity_server(tmp_path, stand_ins, version, named):
     facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": version}}
     (tmp_path / "run.json").write_text(json.dumps(facts))
-    said = conditions.words(read_run(tmp_path))["tested"]
+    said = conditions.platform_phrases(read_run(tmp_path))["tested"]
     assert said == f"Identity server: {named}. Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
@@ -273,15 +276,15 @@ def test_the_identity_server_is_named_once_among_what_was_tested(run, capsys):
     job = (run / "summary.md").read_text().replace("\\", "")
     assert job.partition("What was tested?")[2].lstrip().startswith(f"**{said}")
     assert page.count("ZITADEL") == job.count("ZITADEL") == 1
-    print_summary(summary.read(run))
+    print_summary(summary.read_summary(run))
     assert said in "".join(capsys.readouterr().out.splitlines()[:3])
 
 
 def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
     events = [Event(T0, "fault", {"event": "bitten"})]
-    assert figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}
+    assert round_figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}
     broken = a_verdict({"component": "abacus", "experiment": "x", "verdict": "fail"})
-    assert folds([broken], {"x": "It dies"})[0].name == "Abacus"
+    assert promise_folds([broken], {"x": "It dies"})[0].name == "Abacus"
 
 
 @pytest.mark.parametrize("word", ["fail", "unknown", "not timed"])

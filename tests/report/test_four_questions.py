@@ -7,13 +7,14 @@ import pytest
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.recording import traits, verdict_files
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, NOT_RUN, PASS, StoredFact, Verdict
-from chaosblink.report.diagnosis.broken import Broken
+from chaosblink.report.diagnosis.broken import UnkeptPromise
 from chaosblink.report.overview import coverage, summary, view
+from chaosblink.report.overview.fault_view import promise_count
 from tests.support.recordings.red_run import FAULT
 from tests.support.rendered_page import first_page, read
 from tests.support.synthetic_run import build
@@ -36,7 +37,7 @@ def run(tmp_path_factory):
         a_test("Pods spread", NOT_RUN, SKIPPED),
     ]
     verdict_files.write(folder / CONFORMANCE, tests)
-    publish(folder)
+    judge_and_report(folder)
     return folder
 
 
@@ -57,7 +58,7 @@ def test_the_contents_list_every_section_of_the_details(run):
 
 
 def test_every_output_names_the_protections_that_are_off_and_the_faults_that_were_not_tried(run, capsys):
-    print_table(run)
+    print_run_summary(run)
     written = [capsys.readouterr().out, (run / "summary.md").read_text().replace("\\", "")]
     for text in (" ".join(each.replace("`", "").split()) for each in (*written, first_page(run / "index.html"))):
         assert "The protection backup.enabled is off, so 1 test did not run." in text
@@ -68,7 +69,7 @@ def test_every_output_names_the_protections_that_are_off_and_the_faults_that_wer
 
 
 def test_a_confirmed_defect_does_not_look_like_a_pass(run):
-    assert "1 of 1 conformance tests passed, 1 more confirmed a known defect" in summary.read(run).sentence
+    assert "1 of 1 conformance tests passed, 1 more confirmed a known defect" in summary.read_summary(run).sentence
     assert "! known defect It leaks" in read(run / "index.html").text
 
 
@@ -83,13 +84,13 @@ def test_a_confirmed_defect_does_not_look_like_a_pass(run):
     ],
 )
 def test_the_answer_follows_the_verdict_and_the_exit_code(run, changes, begins):
-    assert view.answer(replace(summary.read(run), **changes)).startswith(begins)
+    assert view.verdict_answer(replace(summary.read_summary(run), **changes)).startswith(begins)
 
 
 def test_a_row_counts_the_promises_that_have_its_own_verdict():
-    broken = [Broken("cut", "a", "It holds", word, "", "") for word in (FAIL, FAIL, "unknown")]
-    assert view.promises(FAULT) == "all 9 kept"
-    assert view.promises(replace(FAULT, verdict=FAIL, kept=6, broken=broken)) == "2 broken"
+    broken = [UnkeptPromise("cut", "a", "It holds", word, "", "") for word in (FAIL, FAIL, "unknown")]
+    assert promise_count(FAULT) == "all 9 kept"
+    assert promise_count(replace(FAULT, verdict=FAIL, kept=6, broken=broken)) == "2 broken"
 
 
 def a_round(*faults):
@@ -100,7 +101,7 @@ def a_round(*faults):
 
 
 def covered(*rounds, target="local"):
-    return coverage.of(Run(Path(), {"target": target}), rounds, [], is_maintenance=False)
+    return coverage.coverage_of(Run(Path(), {"target": target}), rounds, [], is_maintenance=False)
 
 
 @pytest.mark.parametrize(
@@ -143,7 +144,7 @@ def test_a_fault_that_never_took_effect_was_not_tried():
 
 
 def test_a_watched_maintenance_has_its_own_question_and_no_grid(run):
-    found = coverage.of(Run(Path()), [(a_round(("maintenance", "")), PASS)], [], is_maintenance=True)
-    watched = replace(summary.read(run), coverage=found)
-    assert (view.question(watched), found.grid) == ("Is this maintenance safe?", {})
-    assert view.untried(watched)[0].text.startswith("No fault was injected")
+    found = coverage.coverage_of(Run(Path()), [(a_round(("maintenance", "")), PASS)], [], is_maintenance=True)
+    watched = replace(summary.read_summary(run), coverage=found)
+    assert (view.verdict_question(watched), found.grid) == ("Is this maintenance safe?", {})
+    assert view.notes_on_untried(watched)[0].text.startswith("No fault was injected")

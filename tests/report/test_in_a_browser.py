@@ -19,17 +19,18 @@ from typing import Any
 import pytest
 
 from chaosblink.judgement import experiment_selection
-from chaosblink.publish.earlier import Earlier
-from chaosblink.publish.outputs import mirror, publish, render
+from chaosblink.publish.copies import shallow_copy
+from chaosblink.publish.earlier import EarlierRuns
+from chaosblink.publish.outputs import judge_and_report, write_report
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import verdict_files
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, PASS, Verdict
 from chaosblink.recording.waivers import Waiver
-from chaosblink.report.overview.first_page import FAULTS
-from chaosblink.report.overview.summary import read
+from chaosblink.report.overview.first_page import MAX_FAULTS
+from chaosblink.report.overview.summary import read_summary
 from chaosblink.report.page import write_page
-from chaosblink.report.wording import title
+from chaosblink.report.wording import experiment_title
 from chaosblink.signoff.signature import Decision
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 from tests.support.recordings.red_run import DATA
@@ -98,7 +99,9 @@ addEventListener("load", () => {{
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A published run with a broken promise, a baseline and a trend."""
     folder = build(tmp_path_factory.mktemp("browsed"), ["redis-master-kill"], rounds=2, broken="slow")
-    publish(folder, Earlier(replace(snapshot_of(folder), wall="2026-01-01T00:00:00+00:00", commit="earlier")))
+    judge_and_report(
+        folder, EarlierRuns(replace(snapshot_of(folder), wall="2026-01-01T00:00:00+00:00", commit="earlier"))
+    )
     return folder
 
 
@@ -177,8 +180,8 @@ def default_run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     verdict_files.write(folder / CONFORMANCE, (replace(each, component=f"{len(each.promise) % 9}") for each in tests))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("chaosblink.publish.outputs.write_page", _with_six_faults)
-        publish(folder)
-    assert read(folder).verdict == "KEPT"
+        judge_and_report(folder)
+    assert read_summary(folder).verdict == "KEPT"
     return folder
 
 
@@ -226,9 +229,9 @@ def test_the_signed_decision_on_a_long_red_run_fits_on_the_first_sheet(
     run: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With a baseline, a signature, and a broken fault for every experiment that exists."""
-    summary = read(run)
+    summary = read_summary(run)
     faults = [
-        replace(summary.faults[0], title=title(file.stem))
+        replace(summary.faults[0], title=experiment_title(file.stem))
         for file in experiment_selection.experiment_files(EXPERIMENTS_FOLDER).values()
     ]
     monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: replace(summary, faults=faults))
@@ -236,7 +239,7 @@ def test_the_signed_decision_on_a_long_red_run_fits_on_the_first_sheet(
     decision = Decision(
         "release@example.org", "SHA256:" + "x" * 43, "2026-01-02T00:00:00+00:00", True, waivers, "x " * 150
     )
-    text = render(mirror(run, tmp_path), decision=decision).read_text(encoding="utf-8")
+    text = write_report(shallow_copy(run, tmp_path), decision=decision).read_text(encoding="utf-8")
     assert text.count('data-label="Promises"') == len(faults), "the other faults follow in the details"
-    assert _first_page(text).count('data-label="Promises"') == FAULTS
+    assert _first_page(text).count('data-label="Promises"') == MAX_FAULTS
     assert _printed(_first_page(text).partition('<div class="answers">')[0], tmp_path)[0] == 1

@@ -24,7 +24,7 @@ from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.ceilings import compare_with_ceiling
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.verdicts import Measured, Verdict
@@ -155,7 +155,7 @@ def ran(tmp_path, monkeypatch, key):
         def command():
             options = replace(case.options, rounds=1).settled()
             found = [*map(experiment.find, (chosen, *also))]
-            raise SystemExit(run_and_report.run_experiments(target, found, options, print, Earlier(baseline)))
+            raise SystemExit(run_and_report.run_experiments(target, found, options, print, EarlierRuns(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
         monkeypatch.setattr(
@@ -172,7 +172,7 @@ def chaosblink(*words):
 
 
 def check(done, folder, case):
-    told = summary.read(folder)
+    told = summary.read_summary(folder)
     assert (done.exit_code, told.exit_code, told.verdict) == (case.code, case.code, case.word), done.output
     page, markdown = ((folder / name).read_text() for name in ("index.html", "summary.md"))
     assert f"</span> {case.word}</p>" in page
@@ -277,7 +277,7 @@ def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
 def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     [entry] = known.read(listed(TIME, ceiling="7s").known)
     failed = a_verdict({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
-    assert said in outcome_words.excess(compare_with_ceiling(failed, entry.ceiling))
+    assert said in outcome_words.describe_excess(compare_with_ceiling(failed, entry.ceiling))
 
 
 @pytest.mark.parametrize("name", ["not timed", "too small"])

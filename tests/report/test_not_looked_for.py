@@ -20,7 +20,7 @@ def test_writes_without_an_id_are_counted_in_every_output(tmp_path: Path) -> Non
     count, in_vault = len(acknowledged), sum(op.path.startswith("vault/") for op in acknowledged)
     for text in (call(0, "report", run), *((run / name).read_text() for name in ("index.html", "summary.md"))):
         assert re.search(rf"none(; |</strong> <small>|<br><sub>){count:,} not checked", text)
-    assert summary.read(run).faults[0].data.figures["not_looked_for"] == count
+    assert summary.read_summary(run).faults[0].data.figures["not_looked_for"] == count
     said = [each.text or "" for each in ElementTree.parse(run / "junit.xml").iter("system-out")]
     assert any(f"were not looked for ({in_vault} in all)" in each for each in said)
     facts = [fact for each in json.loads((run / "verdicts.json").read_text()) for fact in each["facts"]]

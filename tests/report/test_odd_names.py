@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from chaosblink.report.clusters import Clusters
+from chaosblink.report.clusters import ClusterReports
 from chaosblink.report.readiness import ConformanceReport
 
 
@@ -16,7 +16,7 @@ def test_the_page_and_the_junit_file_stay_readable(tmp_path, name):
     unread = ConformanceReport(
         [], [], f"--platform {name}", began, 0, cluster=name, source=name, error=f"{name} is empty"
     )
-    page = Clusters([unread, unread]).write(tmp_path)
+    page = ClusterReports([unread, unread]).write(tmp_path)
     assert "caf" in page.read_text(encoding="utf-8")
     cases = ElementTree.parse(tmp_path / "junit.xml").iter("error")
     assert [each.get("message")[:3] for each in cases] == ["caf", "caf"]

@@ -14,7 +14,7 @@ import pytest
 from chaosblink.recording.chart_results import WILL_IT_START, ChartResult, Edit, FixPlace, Problem
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, PASS, TAKEOVER, RuleResult
 from chaosblink.report.chart_reading import ChartReading
-from chaosblink.report.clusters import Clusters
+from chaosblink.report.clusters import ClusterReports
 from chaosblink.report.readiness import ConformanceReport
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome") or ""
@@ -40,7 +40,9 @@ def test_the_worst_cluster_and_its_broken_rule_come_first(tmp_path: Path) -> Non
     holds = RuleResult("db-holds", "db", TAKEOVER, "It holds", PASS)
     unchecked = RuleResult("db-unchecked", "db", TAKEOVER, "It may hold", NOT_CHECKED, "no right", fix="grant it")
     fails = RuleResult("db-fails", "db", LOSS, "Nothing is lost", FAIL, "it is asynchronous", "loss", "wait")
-    page = Clusters([servers("good", holds), servers("poor", holds, unchecked, fails)]).write(tmp_path).read_text()
+    page = (
+        ClusterReports([servers("good", holds), servers("poor", holds, unchecked, fails)]).write(tmp_path).read_text()
+    )
     marks = ">poor</a>", ">good</a>", "it is asynchronous", "grant it", "db-holds", ">good</h2>"
     assert [page.index(mark) for mark in marks] == sorted(page.index(mark) for mark in marks)
     assert "Nothing is lost" not in page, "a broken rule's title would read like a pass"
@@ -64,7 +66,7 @@ def with_long_texts() -> dict[str, list[ConformanceReport]]:
 @pytest.mark.parametrize("subject", ["chart", "servers"])
 @pytest.mark.parametrize(("width", "media"), [(360, "screen"), (768, "screen"), (688, "print")])
 def test_no_text_widens_the_page_and_all_of_it_is_legible(tmp_path: Path, subject: str, width: int, media: str) -> None:
-    page = Clusters(with_long_texts()[subject]).write(tmp_path / "out").read_text()
+    page = ClusterReports(with_long_texts()[subject]).write(tmp_path / "out").read_text()
     if media == "print":  # at the width of A4 within its margins
         page = page.replace("@media screen", "@media not all").replace("@media print", "@media all")
     (framed := tmp_path / "framed.html").write_text(FRAME.format(width=width, page=html.escape(page)))

@@ -8,11 +8,12 @@ import pytest
 
 from chaosblink.judgement.checkers.facts import ErrorGroup, Fact, What
 from chaosblink.recording.verdicts import StoredFact
-from chaosblink.report.cells import Cell, with_loss
-from chaosblink.report.console import RunBar
-from chaosblink.report.diagnosis.broken import Broken
+from chaosblink.report.cells import Cell
+from chaosblink.report.cells.data import with_lost_writes
+from chaosblink.report.diagnosis.broken import UnkeptPromise
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.progress import RunBar
+from chaosblink.report.rounds.figures import round_figures
 from tests.support import answers
 from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.support.recordings.red_run import LOGINS, printed
@@ -31,8 +32,8 @@ def failed(checker, why="", figure=1, bound=0, **arguments):
 
 def test_one_loss_is_one_finding_and_its_ids_need_verbose(monkeypatch):
     judged = [failed("reads_in_order", AN_ID), failed("durability", "2 lost"), failed("transfers", AN_ID)]
-    rounds = [figures(losing([write(0.1, OLD), write(3, OLD)], FAILOVER))]
-    broken = [Broken("cut", each.promise, "It holds", "fail", each.why, "again") for each in judged]
+    rounds = [round_figures(losing([write(0.1, OLD), write(3, OLD)], FAILOVER))]
+    broken = [UnkeptPromise("cut", each.promise, "It holds", "fail", each.why, "again") for each in judged]
     fault = {"verdict": "fail", "broken": broken, "diagnoses": diagnose(SETTINGS, judged, rounds)}
     lines = printed(**fault)
     assert [line for line in lines[1:] if "BROKEN" in line] == ["BROKEN  cut: 2 acknowledged writes were lost"]
@@ -119,7 +120,7 @@ def test_the_row_has_the_figure_that_broke_its_limit():
 def test_an_accepted_loss_says_what_was_allowed():
     lost = Cell("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
     broken = failed("bounded_loss", bound=4000)
-    lost = with_loss(lost, 70, replace(broken, verdict="pass", unit="ms after the fault"))
+    lost = with_lost_writes(lost, 70, replace(broken, verdict="pass", unit="ms after the fault"))
     assert printed(data=lost)[-1] == "    70 lost; allowed: only within 4 s after the fault"
 
 

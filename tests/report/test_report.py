@@ -13,10 +13,11 @@ import pytest
 import yaml
 
 from chaosblink.judgement.deciding.outcome_rules import headline
-from chaosblink.publish.outputs import publish, render, writable
-from chaosblink.report.junit import junit
-from chaosblink.report.verdict_view import scale
-from chaosblink.report.wording import NO_FIGURE, amount
+from chaosblink.publish.copies import writable_folder
+from chaosblink.publish.outputs import judge_and_report, write_report
+from chaosblink.report.junit import write_junit
+from chaosblink.report.verdict_view import rounds_scale
+from chaosblink.report.wording import NO_FIGURE, format_amount
 from tests.support.rendered_page import first_page, read
 from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
@@ -29,7 +30,7 @@ HOSTILE = "<script>alert('x')</script>\"&"
 def good(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A good run of one experiment, two rounds, rendered."""
     run = build(tmp_path_factory.mktemp("good"), [EXPERIMENT], rounds=2)
-    render(run)
+    write_report(run)
     return run
 
 
@@ -47,7 +48,7 @@ def slow(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (run / "run.json").write_text(json.dumps(facts), encoding="utf-8")
     journal = run / EXPERIMENT / "round-01" / "journal.json"
     journal.write_text(json.dumps({"experiment": {"title": HOSTILE}, "status": HOSTILE}), encoding="utf-8")
-    render(run)
+    write_report(run)
     return run
 
 
@@ -119,13 +120,13 @@ def test_a_broken_run_says_so_first_and_how_to_repeat_it(slow: Path) -> None:
 def test_a_client_that_has_not_begun_yet_counts_nowhere(good: Path, tmp_path: Path) -> None:
     run = tmp_path / "run"
     shutil.copytree(good, run)
-    before = read(render(run)).text
+    before = read(write_report(run)).text
     history = run / EXPERIMENT / "round-01" / "history.jsonl"
     lines = history.read_text(encoding="utf-8").splitlines(keepends=True)
     first = next(json.loads(line) for line in lines if '"vault/persistent"' in line)
     begins = first | {"id": "sign-in", "start": first["start"] - 9, "outcome": "fail", "reason": "no-token"}
     history.write_text("".join([json.dumps(begins) + "\n", *lines]), encoding="utf-8")
-    assert read(render(run)).text == before
+    assert read(write_report(run)).text == before
 
 
 def test_the_longest_round_is_shown_in_full_even_if_its_clients_were_late(good: Path, tmp_path: Path) -> None:
@@ -137,7 +138,7 @@ def test_the_longest_round_is_shown_in_full_even_if_its_clients_were_late(good: 
     settings.write_text(
         json.dumps(json.loads(settings.read_text(encoding="utf-8")) | {"disturbed_threshold": 1}), encoding="utf-8"
     )
-    text = read(render(run)).text
+    text = read(write_report(run)).text
     assert f"The longest outage in full: round {worst[1]}" in text
     assert "In 1 of 2 rounds the measuring clients ran late" in text
 
@@ -164,7 +165,7 @@ def test_why_a_round_ended_early_is_shown(
     shutil.copytree(good, run)
     file = run / EXPERIMENT / "round-01" / name
     file.write_text(json.dumps(json.loads(file.read_text(encoding="utf-8")) | told), encoding="utf-8")
-    assert f"round 01: ended early: {reason}." in read(render(run)).text
+    assert f"round 01: ended early: {reason}." in read(write_report(run)).text
 
 
 def test_hostile_strings_stay_text(slow: Path) -> None:
@@ -179,14 +180,14 @@ def test_a_missing_file_is_named(name: str, good: Path, tmp_path: Path) -> None:
     shutil.copytree(good, run)
     shutil.rmtree(run / EXPERIMENT / "round-02")
     (run / EXPERIMENT / "round-01" / name).unlink()
-    text = read(render(run)).text
+    text = read(write_report(run)).text
     assert f"{name} is missing" in text
     assert f"{EXPERIMENT}/round-02 was planned and is missing" in text
 
 
 def test_a_run_without_anything_is_unknown(tmp_path: Path) -> None:
     (tmp_path / "run").mkdir()
-    text = read(render(tmp_path / "run")).text
+    text = read(write_report(tmp_path / "run")).text
     assert "UNKNOWN" in text
     assert "run.json is missing" in text
 
@@ -194,24 +195,24 @@ def test_a_run_without_anything_is_unknown(tmp_path: Path) -> None:
 def test_a_folder_that_cannot_be_written_is_shown_elsewhere(
     good: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert writable(good) == good
-    monkeypatch.setattr("chaosblink.publish.outputs.os.access", lambda *_: False)
+    assert writable_folder(good) == good
+    monkeypatch.setattr("chaosblink.publish.copies.os.access", lambda *_: False)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     before = {file: file.read_bytes() for file in good.iterdir() if file.is_file()}
-    place = writable(good)
+    place = writable_folder(good)
     assert place.name == good.name
-    assert "KEPT" in read(publish(place)).text
+    assert "KEPT" in read(judge_and_report(place)).text
     assert {file: file.read_bytes() for file in good.iterdir() if file.is_file()} == before
 
 
 def test_no_folder_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(NotADirectoryError, match="nowhere"):
-        render(tmp_path / "nowhere")
+        write_report(tmp_path / "nowhere")
 
 
 def test_junit_has_one_case_per_verdict(slow: Path) -> None:
     verdicts = verdicts_of(slow)
-    suites = ElementTree.parse(junit(slow)).getroot()
+    suites = ElementTree.parse(write_junit(slow)).getroot()
     cases = list(suites.iter("testcase"))
     names = yaml.safe_load((Path(__file__).parents[1] / "data/released_case_names.yaml").read_text(encoding="utf-8"))
     released = [names["local"].get(verdict["promise"], verdict["sentence"]) for verdict in verdicts[:-1]]
@@ -223,7 +224,7 @@ def test_junit_has_one_case_per_verdict(slow: Path) -> None:
 
 
 def test_junit_has_the_fields_that_each_ci_system_reads(slow: Path) -> None:
-    suites = ElementTree.parse(junit(slow)).getroot()
+    suites = ElementTree.parse(write_junit(slow)).getroot()
     times = [float(one.get("time", "missing")) for one in suites.iter() if one.tag.startswith("test")]
     assert times[0] == times[1] > 0
     assert suites.get("tests") == str(len(list(suites.iter("testcase"))))
@@ -237,13 +238,13 @@ def test_junit_has_the_fields_that_each_ci_system_reads(slow: Path) -> None:
 def test_junit_has_the_measured_time_of_a_conformance_test(slow: Path) -> None:
     verdicts = [verdict | {"seconds": number / 10} for number, verdict in enumerate(verdicts_of(slow)[:3])]
     (slow / "verdicts.json").write_text(json.dumps(verdicts), encoding="utf-8")
-    cases = ElementTree.parse(junit(slow)).getroot().iter("testcase")
+    cases = ElementTree.parse(write_junit(slow)).getroot().iter("testcase")
     assert [case.get("time") for case in cases] == ["0.000", "0.100", "0.200"]
 
 
 def test_junit_without_a_verdict_fails(tmp_path: Path) -> None:
     (tmp_path / "verdicts.json").write_text("[]", encoding="utf-8")
-    assert len(list(ElementTree.parse(junit(tmp_path)).getroot().iter("failure"))) == 1
+    assert len(list(ElementTree.parse(write_junit(tmp_path)).getroot().iter("failure"))) == 1
 
 
 @pytest.mark.parametrize(
@@ -263,13 +264,13 @@ def test_the_overall_verdict(words: list[str], expected: str) -> None:
 
 
 def test_a_missing_figure_is_a_dash_and_never_zero() -> None:
-    assert amount(None, "ms") == NO_FIGURE
-    assert amount(0, "writes") == "0 writes"
-    assert amount(12345.6, "ms") == "12,346 ms"
+    assert format_amount(None, "ms") == NO_FIGURE
+    assert format_amount(0, "writes") == "0 writes"
+    assert format_amount(12345.6, "ms") == "12,346 ms"
 
 
 def test_a_round_beyond_the_bound_is_marked() -> None:
-    drawn = scale(a_verdict({"bound": 100, "unit": "ms", "measured": {"rounds": [50, None, 150]}}))
+    drawn = rounds_scale(a_verdict({"bound": 100, "unit": "ms", "measured": {"rounds": [50, None, 150]}}))
     assert drawn is not None
     assert [one["beyond"] for one in drawn["rounds"]] == [False, True]
-    assert scale(a_verdict({"bound": 0, "unit": "writes", "measured": {"rounds": [0]}})) is None
+    assert rounds_scale(a_verdict({"bound": 0, "unit": "writes", "measured": {"rounds": [0]}})) is None

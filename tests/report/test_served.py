@@ -11,8 +11,8 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import served
-from chaosblink.report.overview.fault_row import _overlaps
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.overview.fault_notes import describe_two_leaders
+from chaosblink.report.rounds.figures import round_figures
 from tests.support import answers
 from tests.support.recordings.served import MS, SECOND, SETTINGS, STARTS, T0, a_round, after_a_kill
 from tests.support.verdicts import a_verdict
@@ -54,7 +54,9 @@ def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way(
     writes = [Operation(path, "write", str(number), T0, T0, T0 + MS, "ok") for number, path in enumerate(paths)]
     reads = [FinalRead("http-orders", "orders", "active", 0, ["0"]), FinalRead("vault", "vault-0", "active", 0, ["4"])]
     settings = {"component": "vault", "paths": {paths[0]: {"interval_ms": 200}}}
-    rounds = [figures(Round("any", 1, Path(), settings, writes, [Event(T0, "fault", {"event": "bitten"})], reads))]
+    rounds = [
+        round_figures(Round("any", 1, Path(), settings, writes, [Event(T0, "fault", {"event": "bitten"})], reads))
+    ]
     late = broken("outage", 33_200)
     late = replace(late, terms=replace(late.terms, paths=paths[:1]))
     [orders] = answers.applications([late], rounds)
@@ -64,10 +66,10 @@ def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way(
 
 
 def test_logins_before_during_and_after():
-    service = served.over_rounds([a_round(login_ms=ms).served for ms in (60, 70, 900)])
+    service = served.combine_rounds([a_round(login_ms=ms).served for ms in (60, 70, 900)])
     assert [service["login"][phase]["median_ms"] for phase in ("before", "after")] == [50, 70]
     assert (service["login"]["after"]["p99_ms"], service["locust"]["before"]["per_second"]) == (900, 5)
-    assert [row[1] for row in served.rows([("A kill", service)])] == ["login prober", "Locust's requests"]
+    assert [row[1] for row in served.table_rows([("A kill", service)])] == ["login prober", "Locust's requests"]
 
 
 def test_two_leaders_are_named_with_their_duration():
@@ -77,14 +79,14 @@ def test_two_leaders_are_named_with_their_duration():
         for name, leads in (("vault-0", at < T0 + 12 * SECOND), ("vault-1", at > T0 + 4 * SECOND))
     ]
     rounds = [a_round(roles=roles), a_round()]
-    said = "".join(_overlaps(rounds, "Two leaders", claimed) for claimed in (True, False))
+    said = "".join(describe_two_leaders(rounds, "Two leaders", claimed) for claimed in (True, False))
     assert said.startswith("Two leaders in 1 of 2 rounds: vault-0")
     assert "for 8.0 s" in said
 
 
 def test_a_foreign_line_in_the_log_of_locust_is_named():
     recorded = Round("any", 1, Path(), SETTINGS, [], [Event(T0, "fault", {"event": "bitten"})], load=[{"x": 1}])
-    assert any("logins.jsonl has an unexpected format" in each for each in figures(recorded).missing)
+    assert any("logins.jsonl has an unexpected format" in each for each in round_figures(recorded).missing)
 
 
 @pytest.mark.parametrize(

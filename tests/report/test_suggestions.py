@@ -17,7 +17,7 @@ from chaosblink.recording.files import OPTIONAL_RECORDINGS
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.waivers import KnownFailure
 from chaosblink.report import outcome_words
-from chaosblink.report.suggestions import known_lines, suggestions
+from chaosblink.report.suggestions import known_failure_lines, suggest_acceptances
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP
 from tests.support.recordings.late_times import BACK, EXPERIMENT, NONE_LOST, NORMAL
@@ -66,7 +66,7 @@ def described(folder, experiment, one, pasted=()):
     [(ISOLATE, (0, 13), "30s", (0, 22), (0, 40)), (KILL, (-0.3, 0), "1s", (-0.9, 0), (-3, 0))],
 )
 def test_may_lose_is_offered_for_lost_writes(tmp_path, experiment, first, offered, similar, worse):
-    [found] = suggestions(described(tmp_path / "first", experiment, losing(*first)))
+    [found] = suggest_acceptances(described(tmp_path / "first", experiment, losing(*first)))
     assert yaml.safe_load("\n".join(found.lines)) == {"experiments": {experiment: {"may_lose": offered}}}
     assert described(tmp_path / "similar", experiment, losing(*similar), found.lines).code == 0
     assert described(tmp_path / "worse", experiment, losing(*worse), found.lines).code == 1
@@ -74,7 +74,7 @@ def test_may_lose_is_offered_for_lost_writes(tmp_path, experiment, first, offere
 
 
 def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):
-    [found] = suggestions(described(tmp_path / "run", KILL, losing(5, 6)))
+    [found] = suggest_acceptances(described(tmp_path / "run", KILL, losing(5, 6)))
     assert "--known" in found.sentence
 
 
@@ -88,7 +88,7 @@ def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):
     ids=["lost writes", "slow logins", "an outage"],
 )
 def test_an_offered_ceiling_measures_the_harm(tmp_path, promise, make, first, similar, worse):
-    [found] = suggestions(outcome(tmp_path, [promise], make(*first)))
+    [found] = suggest_acceptances(outcome(tmp_path, [promise], make(*first)))
     (file := tmp_path / "known.yaml").write_text("\n".join(found.lines))
     with circumstances.editing(tmp_path) as stored:
         stored.known = known.read(str(file))
@@ -103,11 +103,11 @@ def test_an_offered_ceiling_measures_the_harm(tmp_path, promise, make, first, si
 )
 def test_nothing_is_offered_for_harm_without_a_limit(tmp_path, promise, make, harm):
     found = outcome(tmp_path, [promise], make(*harm))
-    assert (found.word, suggestions(found), [*known_lines(found).values()]) == ("BROKEN", [], [])
+    assert (found.word, suggest_acceptances(found), [*known_failure_lines(found).values()]) == ("BROKEN", [], [])
 
 
 def test_a_suggestion_names_what_it_does_not_cover(tmp_path):
-    last = suggestions(outcome(tmp_path, [BACK, NONE_LOST], away(9)))[-1]
+    last = suggest_acceptances(outcome(tmp_path, [BACK, NONE_LOST], away(9)))[-1]
     assert last.sentence.startswith(f"The run would still fail the check {EXPERIMENT}/durability. We do not")
 
 
@@ -115,4 +115,4 @@ def test_a_count_of_slow_clients_still_passes_with_a_warning(tmp_path):
     with circumstances.editing(tmp_path) as stored:
         stored.known = [KnownFailure(NORMAL.id, date.max, "old", ceiling=1)]
     found = outcome(tmp_path, [NORMAL], slow_logins(4900))
-    assert (found.code, "Use a time as the ceiling" in outcome_words.warnings(found)[0]) == (0, True)
+    assert (found.code, "Use a time as the ceiling" in outcome_words.outcome_warnings(found)[0]) == (0, True)

@@ -12,14 +12,15 @@ from rich.console import Console
 
 from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.promises import load
-from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
+from chaosblink.report.markdown import escape_markdown, summary_markdown
 from chaosblink.report.overview.fault_row import FaultRow
-from chaosblink.report.overview.summary import Summary, read
-from chaosblink.report.rounds.figures import measure
-from chaosblink.report.terminal import markdown, plain, print_summary
-from chaosblink.report.wording import title
+from chaosblink.report.overview.summary import Summary, read_summary
+from chaosblink.report.rounds.figures import measure_experiment
+from chaosblink.report.terminal import print_summary
+from chaosblink.report.wording import experiment_title
 from tests.support.answers import data, logins, writes
 from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
@@ -45,7 +46,7 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
     target = run / "vault-leader-kill" / "round-01"
     for file in (spoiled / "vault-leader-kill" / "round-01").glob("*.json*"):
         (target / file.name).write_bytes(file.read_bytes())
-    publish(run)
+    judge_and_report(run)
     return run
 
 
@@ -59,7 +60,7 @@ def test_late_logins_break_a_shared_promise_but_leave_the_writes_their_own_time(
     [experiment] = read_run(run).experiments
     about = replace(PROMISES["postgresql-switchover-writes-back"], bound=12_000)
     both = replace(verdict(about.id, [13_100.0], "fail"), bound=about.bound)
-    found = writes([both], measure(experiment).rounds)
+    found = writes([both], measure_experiment(experiment).rounds)
     assert found.verdict == "fail"
     assert found.remarks == ["writes were back in time, but their promise also covers logins"]
     assert 4_000 < (found.figures["worst"] or 0) < 8_000
@@ -78,8 +79,8 @@ def test_a_loss_that_is_promised_to_be_short_says_how_short() -> None:
 def test_a_missing_recording_shows_neither_no_loss_nor_phantoms(earlier_run: Path) -> None:
     for file in earlier_run.glob("postgresql-primary-kill/*/history.jsonl"):
         file.unlink()
-    publish(earlier_run)
-    [cell] = [each.data for each in read(earlier_run).faults if each.experiment == "postgresql-primary-kill"]
+    judge_and_report(earlier_run)
+    [cell] = [each.data for each in read_summary(earlier_run).faults if each.experiment == "postgresql-primary-kill"]
     assert (cell.verdict, cell.measured, cell.figure, cell.figures["phantom"]) == ("unknown", "not measured", "", 0)
 
 
@@ -88,7 +89,7 @@ def test_logins_without_a_promise_are_not_called_kept() -> None:
 
 
 def test_the_fault_that_broke_a_promise_comes_first_and_says_how_to_repeat_it(broken: Path) -> None:
-    summary = read(broken)
+    summary = read_summary(broken)
     assert summary.verdict == "BROKEN"
     assert [fault.verdict for fault in summary.faults] == ["fail", "pass"]
     first: FaultRow = summary.faults[0]
@@ -100,22 +101,22 @@ def test_the_fault_that_broke_a_promise_comes_first_and_says_how_to_repeat_it(br
 
 
 def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    print_table(broken)
+    print_run_summary(broken)
     told = capsys.readouterr().out
     assert "\x1b" not in told, "no colours in a pipe"
     commands = [line for line in told.splitlines() if "repeat it:" in line]
     assert commands, "one can copy it in one piece"
     assert all(len(line) <= 80 for line in told.splitlines() if line not in commands and not line.startswith("- {"))
     page = (broken / "summary.md").read_text(encoding="utf-8")
-    for fault in read(broken).faults:
+    for fault in read_summary(broken).faults:
         assert fault.writes.measured.removeprefix("up to ").removesuffix(" s") in told
-        assert all(plain(part) in page for part in fault.data.figure.split("; "))
-        assert all(plain(answer.figure) in page for answer in (fault.writes, fault.logins))
+        assert all(escape_markdown(part) in page for part in fault.data.figure.split("; "))
+        assert all(escape_markdown(answer.figure) in page for answer in (fault.writes, fault.logins))
     assert json.loads((broken / "summary.json").read_text(encoding="utf-8"))["verdict"] == "BROKEN"
 
 
 def test_a_reason_that_many_promises_share_is_shown_once(broken: Path) -> None:
-    summary = read(broken)
+    summary = read_summary(broken)
     alike = replace(summary.faults[0].broken[0], told="history.jsonl is missing")
     faults = [replace(summary.faults[0], broken=[alike, alike, alike], diagnoses=[])]
     told = io.StringIO()
@@ -125,8 +126,8 @@ def test_a_reason_that_many_promises_share_is_shown_once(broken: Path) -> None:
 
 
 def test_names_chosen_by_a_user_stay_text(broken: Path) -> None:
-    summary: Summary = read(broken)
-    told = markdown(replace(summary, faults=[replace(summary.faults[0], title=HOSTILE)]))
+    summary: Summary = read_summary(broken)
+    told = summary_markdown(replace(summary, faults=[replace(summary.faults[0], title=HOSTILE)]))
     row = next(line for line in told if "img" in line)
     assert r"\<img src\=x\>\|\[a\](javascript\:b)\`\*\_ \# c" in row
 
@@ -135,10 +136,10 @@ def test_the_job_page_has_the_warnings_from_before_the_run(tmp_path: Path) -> No
     run = build(tmp_path, ["vault-leader-kill"], 1)
     facts = json.loads((run / "run.json").read_text())
     (run / "run.json").write_text(json.dumps(facts | {"warnings": [HOSTILE]}))
-    publish(run)
-    assert f"Before the run: {plain(HOSTILE)}" in (run / "summary.md").read_text().splitlines()
+    judge_and_report(run)
+    assert f"Before the run: {escape_markdown(HOSTILE)}" in (run / "summary.md").read_text().splitlines()
 
 
 def test_a_fault_has_the_title_of_its_experiment() -> None:
-    assert title("node-kill") == "The node of the PostgreSQL primary is lost"
-    assert title("no such experiment") == "no such experiment"
+    assert experiment_title("node-kill") == "The node of the PostgreSQL primary is lost"
+    assert experiment_title("no such experiment") == "no such experiment"

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from chaosblink.report.terminal import Terminal
+from chaosblink.report.progress import ProgressDisplay
 
 RUN = """
 from chaosblink.recording.verdicts import Measured, Verdict
@@ -91,6 +91,6 @@ def test_on_a_terminal_one_line_is_updated_and_then_cleared() -> None:
 
 
 def test_a_round_has_the_title_of_the_experiment_that_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    terminal = Terminal({"postgresql-new-leader-dies": "Two primaries are killed"})
+    terminal = ProgressDisplay({"postgresql-new-leader-dies": "Two primaries are killed"})
     terminal.show("postgresql-new-leader-dies: round 1 of 1")
     assert capsys.readouterr().out == "Two primaries are killed: round 1 of 1\n"

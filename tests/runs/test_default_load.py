@@ -10,7 +10,7 @@ from chaosblink.experiments.options import Options
 from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.instances import Service
 from chaosblink.platforms import Target
-from chaosblink.report import conditions
+from chaosblink.report.rates import load_parameters
 from chaosblink.runs import default_load, rate_choice, run_rates
 from chaosblink.runs.rates_wording import rate_facts, rates_summary
 
@@ -108,7 +108,7 @@ def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
 
 def stated(chosen):
     """Return the rates as figures.json has them."""
-    return conditions.load(SimpleNamespace(facts_with_shards=[rate_facts(chosen)]))
+    return load_parameters(SimpleNamespace(facts_with_shards=[rate_facts(chosen)]))
 
 
 def with_baseline(baseline, target, load=None):

@@ -5,7 +5,7 @@ import pytest
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.runs import rule_verdicts
 from chaosblink.runs.for_pytest import PYTEST_PID_VARIABLE
@@ -23,7 +23,7 @@ def rule(status):
 def test_a_rule_decides_a_run_whose_promises_are_kept(tmp_path, status, word, code):
     run = synthetic_run.build(tmp_path / "run", ["vault-leader-kill"], rounds=1)
     rule_verdicts.write_verdicts([rule(status)], "chaosblink conformance", run)
-    publish(run)
+    judge_and_report(run)
     outcome = decide(run)
     assert (outcome.word, outcome.code, outcome.failing) == (word, code, ["conformance/redis-persistence"] * code)
 

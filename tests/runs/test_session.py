@@ -19,7 +19,7 @@ from chaosblink.experiments.options import Options
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.judgement import attempts, verdicts
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.report.overview import summary
 from chaosblink.runs import false_start, run, run_and_report
@@ -89,7 +89,7 @@ def test_the_run_follows_the_seeded_plan(session: run.Session, rounds: Rounds) -
 def test_a_report_written_during_the_run_is_replaced(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    publish(session.folder)
+    judge_and_report(session.folder)
     early = (session.folder / "verdicts.json").read_text()
     monkeypatch.setattr(run_and_report, "open_session", lambda *_: nullcontext(session))
     run_and_report._run_once(session._target, CHOSEN, Options(), session.folder)
@@ -188,7 +188,7 @@ def test_a_false_start_is_set_aside_and_named_in_the_report(session: run.Session
     assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
     aside = sorted(folder.name for folder in session.folder.glob("edge-kill/false-start-*"))
     assert aside == ["false-start-01-1", "false-start-02-1", "false-start-02-2"]
-    publish(session.folder)
+    judge_and_report(session.folder)
     page = (session.folder / "index.html").read_text()
     assert "round 2: it did not reach its fault at first" in page
     assert "started again: logins time out; logins time out." in page
@@ -331,8 +331,8 @@ def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_pr
     starving(rounds, 0, monkeypatch)
     for name in session.experiments:
         session.recording(name)
-    publish(session.folder)
-    told = summary.read(session.folder)
+    judge_and_report(session.folder)
+    told = summary.read_summary(session.folder)
     assert (told.verdict, told.sentence) == ("INCONCLUSIVE", "the machine was too slow to judge anything")
     assert told.advice == "Next, leave out parts of the platform, end other programs, or use a faster machine."
     assert all(told.advice in (session.folder / name).read_text() for name in ("index.html", "summary.json"))

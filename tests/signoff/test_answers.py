@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording import circumstances, snapshot
 from chaosblink.recording.files import FIGURES
 from chaosblink.report import highest_load
@@ -48,7 +48,7 @@ def test_compare_and_a_baseline_give_the_same_answer(tmp_path, old, new, code, a
     said = call(code, "compare", *folders)
     assert (said.partition(":")[0], answer in said) == (["NOT WORSE", "WORSE", "CANNOT TELL"][code], True)
     call(code % 2, "compare", *folders, "--few-rounds")
-    Earlier(many(old)).judge(folders[1], replace(many(new), wall="later"))
+    EarlierRuns(many(old)).fail_if_worse(folders[1], replace(many(new), wall="later"))
     assert [each.code for each in circumstances.read(folders[1]).failures] == ([code] if code else [])
 
 
@@ -65,18 +65,18 @@ def test_a_run_may_lack_an_experiment_of_its_baseline_only_if_it_names_its_own(t
     more = {"pause/0": replace(new.figures["kill/0"], experiment="pause")}
     old = replace(new, figures=new.figures | more, experiments=new.experiments | {"pause": new.experiments["kill"]})
     (tmp_path / "run.json").write_text(f'{{"options": {options}}}')
-    Earlier(old).judge(tmp_path, new)
+    EarlierRuns(old).fail_if_worse(tmp_path, new)
     assert [each.code for each in circumstances.read(tmp_path).failures] == codes
 
 
 @pytest.mark.parametrize(("survived", "code"), [(80, 0), (70, 0), (20, 2)])
 def test_a_search_that_stopped_far_below_the_old_one_is_no_pass(tmp_path, monkeypatch, survived, code):
     searches = iter(
-        highest_load.Search("kill", "A kill", 160, 2, True, [highest_load.Step(load, "pass", 3)], True)
+        highest_load.LoadSearch("kill", "A kill", 160, 2, True, [highest_load.LoadStep(load, "pass", 3)], True)
         for load in (80, survived)
     )
-    monkeypatch.setattr(highest_load, "is_in", lambda _: True)
-    monkeypatch.setattr(highest_load, "read", lambda _: next(searches))
+    monkeypatch.setattr(highest_load, "is_search_folder", lambda _: True)
+    monkeypatch.setattr(highest_load, "read_search", lambda _: next(searches))
     assert ("CANNOT TELL" if code else "NOT WORSE") in call(code, "compare", tmp_path, tmp_path)
 
 

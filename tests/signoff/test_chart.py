@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.conformance.charts import identity, renderer
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
 
@@ -63,7 +63,7 @@ def signed(folder, pods, **digests):
     run = build(folder / "run", ["vault-leader-kill"], 1)
     chart = renderer.Chart(str(folder / "shop"), (str(folder / "values.yaml"),), release="shop")
     identity.record(run, replace(identity.identify(chart), **digests), identity.images_of(pods))
-    publish(run)
+    judge_and_report(run)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", folder / "key"], check=True)
     call(0, "sign", run, "--key", folder / "key")
     return run

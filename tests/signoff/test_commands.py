@@ -16,8 +16,8 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement.deciding import known
-from chaosblink.publish import signing
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
+from chaosblink.publish.signed_scope import scope_of_verdicts
 from chaosblink.recording import circumstances, round_folder
 from chaosblink.recording.files import SIGNATURE, STATEMENT, TREND
 from chaosblink.report import highest_load
@@ -171,7 +171,7 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
 def test_a_signed_decision_lists_what_was_not_timed():
     rows = [a_verdict({"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"})]
     rows.append(a_verdict({"experiment": "kill", "promise": "recording-counts", "verdict": "pass", "why": ""}))
-    assert signing.scope_of(rows) == signature.SignedScope(["kill"], {}, {"a busy machine": ["kill/back"]})
+    assert scope_of_verdicts(rows) == signature.SignedScope(["kill"], {}, {"a busy machine": ["kill/back"]})
 
 
 def test_a_run_that_was_cut_short_is_neither_accepted_nor_compared(runs, keys):
@@ -260,7 +260,7 @@ def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
         return recorded
 
     monkeypatch.setattr(round_folder, "load", watched)
-    publish(runs / "later")
+    judge_and_report(runs / "later")
     assert len(held) == 5, "verdicts and figures come from one reading"
     assert max(held) <= 1
 
@@ -330,14 +330,14 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
         line for line in CliRunner().invoke(main, ["report", str(run)]).output.splitlines() if "{promise" in line
     ]
     assert offered[0] in read(run / "index.html").text
-    assert highest_load.step_of(run, 10, "").verdict == "fail"
+    assert highest_load.read_step(run, 10, "").verdict == "fail"
     refused_but_stored = f"{EXPERIMENT}/nothing-acknowledged-is-lost"
     assert f"would still fail the check {refused_but_stored}." in read(run / "index.html").text
     by_hand = f"- {{promise: {refused_but_stored}, until: 2999-01-31, reason: Accepted}}"
     (runs / "known.yaml").write_text("\n".join([*offered, by_hand]))
     with circumstances.editing(run) as stored:
         stored.known = known.read(str(runs / "known.yaml"))
-    assert highest_load.step_of(run, 10, "").verdict == "pass"
+    assert highest_load.read_step(run, 10, "").verdict == "pass"
     said = call(0, "sign", run, "--key", keys / "own")
     assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 30," in said
 

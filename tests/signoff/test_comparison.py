@@ -11,8 +11,8 @@ import pytest
 from chaosblink.recording import snapshot
 from chaosblink.recording.snapshot import Figure
 from chaosblink.report import highest_load
-from chaosblink.report.comparison_answer import answer
-from chaosblink.report.comparison_view import lines, rows, summary_lines
+from chaosblink.report.comparison_answer import answer_comparison
+from chaosblink.report.comparison_view import change_rows, summary_lines, terminal_lines
 from chaosblink.report.trend_view import trend_view
 from chaosblink.signoff import rank_test, trend
 from chaosblink.signoff.comparison import compare
@@ -55,15 +55,17 @@ def test_a_slowdown_is_found_with_the_stated_rounds_and_not_with_fewer(figures, 
         compared = compare(run(SOUND[:rounds], *others), run(SLOW[:rounds], *others))
         assert compared.changes[0].word == word
         assert compared.needed == needed
-    assert answer(compared).line.endswith("1 figure is suspect.")
+    assert answer_comparison(compared).line.endswith("1 figure is suspect.")
 
 
 def test_a_comparison_says_that_a_new_promise_is_broken_and_that_a_baseline_is_later():
     old = replace(run(SOUND, verdict="fail", minute=1), signed_by="someone")
     compared = compare(old, run(SOUND, SLOW, verdict="fail"))
-    assert "compared with the later run" in answer(compared).line
-    assert [(row.word, row.why) for row in rows(compared) if row.has_changed] == [("new", "the promise is broken")]
-    assert "      the promise is broken" in lines(compared)
+    assert "compared with the later run" in answer_comparison(compared).line
+    assert [(row.word, row.why) for row in change_rows(compared) if row.has_changed] == [
+        ("new", "the promise is broken")
+    ]
+    assert "      the promise is broken" in terminal_lines(compared)
 
 
 def test_the_worst_changes_come_first_each_with_its_fault():
@@ -73,7 +75,7 @@ def test_the_worst_changes_come_first_each_with_its_fault():
     old, new = times(1, 1, 1, 1, 1, 1), times(1, 1.3, 3, 1.6, 5, 1)
     new.figures["kill/5"] = replace(new.figures["kill/5"], verdict="fail")
     compared = compare(old, new)
-    assert [(row.key, row.word) for row in rows(compared)] == [
+    assert [(row.key, row.word) for row in change_rows(compared)] == [
         ("kill/5", "newly broken"),
         ("kill/4", "worse"),
         ("kill/2", "worse"),
@@ -81,10 +83,15 @@ def test_the_worst_changes_come_first_each_with_its_fault():
         ("kill/1", "suspect"),
         ("kill/0", "too few rounds"),
     ]
-    assert answer(compared).line.startswith("WORSE: 1 promise broke and 2 figures got worse since the earlier run of")
+    assert answer_comparison(compared).line.startswith(
+        "WORSE: 1 promise broke and 2 figures got worse since the earlier run of"
+    )
     assert summary_lines(compared)[1].startswith("Worse: A kill. “Back”: worst round 4.7 s → 23.3 s, median 4.6 s →")
     assert summary_lines(compared)[-1] == "The report has 2 more changes."
-    assert ("Too few rounds:" in lines(compared), "Too few rounds:" in lines(compared, everything=True)) == (
+    assert (
+        "Too few rounds:" in terminal_lines(compared),
+        "Too few rounds:" in terminal_lines(compared, everything=True),
+    ) == (
         False,
         True,
     )
@@ -93,7 +100,7 @@ def test_the_worst_changes_come_first_each_with_its_fault():
 def test_a_reworded_promise_is_compared_and_shown_in_its_new_words():
     new = run(SLOW)
     new.figures["kill/0"] = replace(new.figures["kill/0"], sentence="Writes work again")
-    [row] = rows(compare(run(SOUND), new))
+    [row] = change_rows(compare(run(SOUND), new))
     assert (row.word, row.sentence) == ("worse", "Writes work again")
 
 
@@ -107,9 +114,9 @@ def test_a_reworded_promise_is_compared_and_shown_in_its_new_words():
 )
 def test_a_changed_verdict_is_shown_with_the_round_that_decided_it(old, new, verdicts, word, worst):
     compared = compare(run(old, verdict=verdicts[0]), run(new, verdict=verdicts[1]))
-    [row] = rows(compared)
+    [row] = change_rows(compared)
     assert (row.word, row.worst) == (word, " → ".join(worst))
-    assert [line for line in lines(compared) if line.startswith(f"      worst round {row.worst}")]
+    assert [line for line in terminal_lines(compared) if line.startswith(f"      worst round {row.worst}")]
 
 
 def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
@@ -148,7 +155,7 @@ def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
 def test_what_becomes_of_a_figure(old, new, word):
     compared = compare(old, new)
     assert compared.changes[0].word == word
-    assert f"{word.capitalize()}:" in lines(compared, everything=True)
+    assert f"{word.capitalize()}:" in terminal_lines(compared, everything=True)
     assert bool(compared.obstacle) == (word == "not comparable")
 
 
@@ -240,24 +247,27 @@ def test_a_chart_shows_bound_worst_rounds_failures_and_changes():
 def test_a_collapsed_capacity_is_worse(capacity, pace, word):
     compared = compare(replace(run(SOUND), capacity=160), replace(run(SOUND, pace=pace), capacity=capacity))
     assert compared.changes[0].word == word
-    assert (f"160 → {capacity}" in "".join(lines(compared))) == (capacity < 80)
+    assert (f"160 → {capacity}" in "".join(terminal_lines(compared))) == (capacity < 80)
 
 
 def test_lost_data_is_newly_broken_even_in_a_new_experiment():
     old, lost = run(SOUND), Figure("freeze", "Nothing is lost", "writes", 0, "fail", [50], True, about_data=True)
-    assert "1 promise broke" in answer(compare(old, replace(old, figures=old.figures | {"freeze/lost": lost}))).line
+    assert (
+        "1 promise broke"
+        in answer_comparison(compare(old, replace(old, figures=old.figures | {"freeze/lost": lost}))).line
+    )
 
 
 @pytest.mark.parametrize(
     ("capacity", "lost", "said"), [(150, False, "No difference"), (20, False, "160 to 20"), (160, True, "its data")]
 )
 def test_a_search_is_worse_with_a_collapsed_capacity_or_newly_lost_data(capacity, lost, said):
-    old = highest_load.Search("kill", "A kill", 160, 2, True, [highest_load.Step(80, "fail", 9)], True)
-    new = replace(old, capacity=capacity, steps=[highest_load.Step(capacity / 2, "fail", 9, lost_data=lost)])
-    told, worse = highest_load.compared(old, new)
+    old = highest_load.LoadSearch("kill", "A kill", 160, 2, True, [highest_load.LoadStep(80, "fail", 9)], True)
+    new = replace(old, capacity=capacity, steps=[highest_load.LoadStep(capacity / 2, "fail", 9, lost_data=lost)])
+    told, worse = highest_load.compare_searches(old, new)
     assert said in told[-1]
     assert worse == (said != "No difference")
-    assert not highest_load.compared(new, new)[1]
+    assert not highest_load.compare_searches(new, new)[1]
 
 
 @pytest.mark.parametrize(
@@ -272,7 +282,7 @@ def test_a_search_is_worse_with_a_collapsed_capacity_or_newly_lost_data(capacity
 def test_a_clearly_lower_load_fails_the_comparison(stored, now, easier):
     compared = compare(replace(run(SOUND), **stored), replace(run(SOUND), offered=now))
     assert bool(compared.obstacle) == easier
-    assert (f"{now} instead of 22 requests a second" in "".join(lines(compared))) == easier
+    assert (f"{now} instead of 22 requests a second" in "".join(terminal_lines(compared))) == easier
 
 
 @pytest.mark.parametrize(
@@ -294,7 +304,7 @@ def test_a_slow_tail_is_worse_unless_it_is_small_or_may_be_chance(old, new, word
 def test_a_slow_tail_is_named_and_a_slower_machine_may_explain_it():
     old, tail = run(SOUND), [4400, 4450, 4480, 13500, 13400, 13600]
     assert "worst round 4.7 s → 13.6 s" in summary_lines(compare(old, run(tail)))[0]
-    assert "      3 of 6 rounds took over twice as long as the worst old one" in lines(compare(old, run(tail)))
+    assert "      3 of 6 rounds took over twice as long as the worst old one" in terminal_lines(compare(old, run(tail)))
     assert compare(old, run(tail, pace=2)).changes[0].word == "not comparable"
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.recording.snapshot import Experiment, Figure
-from chaosblink.report.comparison_view import lines
+from chaosblink.report.comparison_view import terminal_lines
 from chaosblink.signoff import gate
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.figure_change import WORSE
@@ -33,7 +33,7 @@ def with_tests(*keys, verdict="pass"):
 def test_a_test_that_passed_may_be_missing_only_from_a_partial_run(old, new, partial, lost):
     compared = compare(with_tests(*old.split()), with_tests(*new.split()), partial)
     assert [each.key for each in compared.of(WORSE)] == lost
-    assert ("did not run now" in "".join(lines(compared))) == bool(lost)
+    assert ("did not run now" in "".join(terminal_lines(compared))) == bool(lost)
 
 
 def test_a_promise_that_was_kept_must_be_judged_again():
@@ -59,7 +59,7 @@ def test_neither_a_failed_test_nor_an_earlier_releases_promise_is_missed():
 def test_a_rule_that_held_must_still_hold(old, new, why):
     compared = compare(replace(run(SOUND), rules=old), replace(run(SOUND), rules=new))
     assert [each.why for each in compared.of(WORSE)] == why
-    assert ("    “The rule saves”" in lines(compared)) == bool(why)
+    assert ("    “The rule saves”" in terminal_lines(compared)) == bool(why)
 
 
 @pytest.mark.parametrize(

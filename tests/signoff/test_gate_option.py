@@ -7,9 +7,10 @@ import pytest
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.publish import baselines, earlier, signing
-from chaosblink.publish.earlier import Earlier
-from chaosblink.publish.outputs import publish
+from chaosblink.publish import baselines, earlier
+from chaosblink.publish.earlier import EarlierRuns
+from chaosblink.publish.outputs import judge_and_report
+from chaosblink.publish.signed_scope import scope_of_verdicts
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances
 from chaosblink.signoff import comparison
@@ -32,7 +33,7 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
     def night(day):
         run = shutil.copytree(sound, tmp_path / day)
         edit(run / "run.json", lambda facts: facts.update(wall=f"2026-11-{day}T03:00:00+00:00"))
-        publish(run, Earlier().with_gate(gate))
+        judge_and_report(run, EarlierRuns().with_gate(gate))
         return decide(run).code, snapshot_of(gate).name
 
     assert night("11") == (0, "11")
@@ -51,12 +52,12 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
 def test_a_gate_that_has_lost_its_last_figures_does_not_start_anew(tmp_path):
     (tmp_path / "first.json").write_text("{}")
     with pytest.raises(PlatformError, match=r"has lost its figures\.json"):
-        Earlier().with_gate(tmp_path)
+        EarlierRuns().with_gate(tmp_path)
 
 
 def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monkeypatch):
     signed = []
-    monkeypatch.setattr(baselines, "last_signed", lambda *_: signed[-1] if signed else None)
+    monkeypatch.setattr(baselines, "last_signed_snapshot", lambda *_: signed[-1] if signed else None)
     monkeypatch.setattr(
         earlier, "decide", lambda at: SimpleNamespace(code=len(circumstances.read(at).failures), known={})
     )
@@ -64,9 +65,9 @@ def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monke
     def night(number):
         folder, own = tmp_path / str(number), figures([1.05**number * ms for ms in SOUND], minute=number)
         folder.mkdir()
-        gate = Earlier().with_gate(tmp_path / "gate").for_run(folder, own)
-        gate.judge(folder, own)
-        gate.attach(folder, own)
+        gate = EarlierRuns().with_gate(tmp_path / "gate").with_signed_baseline(folder, own)
+        gate.fail_if_worse(folder, own)
+        gate.store_baseline_and_trend(folder, own)
         return own, " ".join(each.why for each in circumstances.read(folder).failures)
 
     passed = [night(number) for number in range(4)]
@@ -99,4 +100,4 @@ def test_a_signature_rests_on_conformance_only_if_nine_tests_in_ten_ran(skipped,
     rows = [
         a_verdict({"experiment": "conformance", "promise": "a", "verdict": word, "why": "no module"}) for word in words
     ]
-    assert ("conformance" in signing.scope_of(rows).experiments) == counts
+    assert ("conformance" in scope_of_verdicts(rows).experiments) == counts

@@ -11,7 +11,7 @@ from chaosblink.recording import snapshot
 from chaosblink.recording.files import FIGURES, VERDICTS
 from chaosblink.recording.round_rules import CURRENT_RELEASE
 from chaosblink.recording.snapshot import WITH_HELD
-from chaosblink.report.comparison_answer import answer
+from chaosblink.report.comparison_answer import answer_comparison
 from chaosblink.report.trend_view import trend_view
 from chaosblink.signoff import gate, trend
 from chaosblink.signoff.comparison import compare
@@ -58,8 +58,8 @@ def test_a_run_is_measured_again_as_its_older_baseline_was(tmp_path, monkeypatch
 
 @pytest.mark.parametrize("new", [run(SLOW), run([7000] * 6, verdict="fail"), run([1000] * 6)])
 def test_a_change_between_two_rules_is_not_comparable(new):
-    assert answer(compare(run(SOUND), with_held(new))).word == "CANNOT TELL"
-    assert answer(compare(with_held(run(SOUND)), with_held(new))).word != "CANNOT TELL"
+    assert answer_comparison(compare(run(SOUND), with_held(new))).word == "CANNOT TELL"
+    assert answer_comparison(compare(with_held(run(SOUND)), with_held(new))).word != "CANNOT TELL"
 
 
 def test_the_search_for_a_drift_starts_anew():

@@ -3,8 +3,8 @@
 from types import SimpleNamespace
 from typing import Any
 
-from chaosblink.report.diagnosis.likely_settings import advice_for
-from chaosblink.report.rounds.recovery import Course
+from chaosblink.report.diagnosis.likely_settings import advice_on_settings
+from chaosblink.report.rounds.recovery import Failover
 from tests.support.synthetic_history import a_round, around
 from tests.support.verdicts import a_verdict
 
@@ -14,6 +14,6 @@ def advice_on(settings: dict[str, Any], row: dict[str, Any]) -> list[str]:
     recorded, kinds = a_round(around([("ok", 1)])), [*settings]
     losses = [SimpleNamespace(store=store, unreplicated=kinds) for store in recorded.stores("all")]
     evidence = SimpleNamespace(components=kinds, losses=losses, obstacles=[])
-    figures: Any = SimpleNamespace(recorded=recorded, course=Course(), evidence=evidence)
+    figures: Any = SimpleNamespace(recorded=recorded, failover=Failover(), evidence=evidence)
     promise: Any = SimpleNamespace(arguments={})
-    return advice_for(settings, [a_verdict(row, promise)], [figures])
+    return advice_on_settings(settings, [a_verdict(row, promise)], [figures])

@@ -5,7 +5,10 @@ from chaosblink.judgement.impact.logins import login_impact
 from chaosblink.judgement.impact.stored_data import data_impact
 from chaosblink.judgement.impact.writes import write_impact
 from chaosblink.report import stated_load
-from chaosblink.report.cells import application_row, data_cell, logins_cell, writes_cell
+from chaosblink.report.cells.applications import application_row
+from chaosblink.report.cells.data import data_cell
+from chaosblink.report.cells.logins import logins_cell
+from chaosblink.report.cells.writes import writes_cell
 
 
 def writes(verdicts, rounds=()):
@@ -23,5 +26,6 @@ def data(verdicts, rounds):
 def applications(verdicts, rounds):
     recorded = [one.recorded for one in rounds]
     return [
-        application_row(each, stated_load.rate(each.path, recorded)) for each in application_impacts(verdicts, rounds)
+        application_row(each, stated_load.offered_rate_text(each.path, recorded))
+        for each in application_impacts(verdicts, rounds)
     ]

@@ -15,16 +15,16 @@ from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.impact.downtime import downtimes_worst_first, without_application_verdicts
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.rounds.recovery import BRIEF_MS
-from chaosblink.report.wording import class_of
+from chaosblink.report.rounds.recovery import BRIEF_STAGE_MS
+from chaosblink.report.wording import component_class
 
-ADDRESS = (
+RECONNECT_ADVICE = (
     "Check that the application connects through the address that follows a failover, and not to one server. "
     "It must also reconnect after an error."
 )
 
 
-def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
+def outage_outlasting_store(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
     """Return the outage of an application under the broken promise, if it clearly outlasted that of the store."""
     store_downtime = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0]
     store_outage = store_downtime.worst
@@ -36,15 +36,15 @@ def left_behind(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigu
         return None
     applications = [path for path in broken.terms.paths if path.startswith(USER_PATH_PREFIX)]
     outages = (path.outage for path in figures.paths if path.path in applications and path.outage)
-    return next((outage for outage in outages if outage.ms >= store_outage.ms + BRIEF_MS), None)
+    return next((outage for outage in outages if outage.ms >= store_outage.ms + BRIEF_STAGE_MS), None)
 
 
-def both_times(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigures) -> str:
+def compare_with_store(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
     store_outage = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0].worst
     assert store_outage is not None
     product = store_of(store_outage.outage.path).partition("-")[0]  # a store's name begins with its product
-    store = class_of(product).title
+    store = component_class(product).title
     back = f"took writes again after {format_duration(store_outage.ms)}" if store_outage.ms else "kept taking writes"
     down = "was down for" if outage.ended else "was still down after"
     name = store_of(outage.path).removeprefix(USER_PATH_PREFIX)

@@ -23,11 +23,11 @@ from chaosblink.recording.verdicts import (
     UNKNOWN,
     Verdict,
 )
-from chaosblink.report.wording import amount, sentence
+from chaosblink.report.wording import format_amount, promise_sentence
 
 
 @dataclass(frozen=True, slots=True)
-class Broken:
+class UnkeptPromise:
     """A promise that was not kept, or could not be judged (`verdict` is then `unknown` or `not timed`)."""
 
     experiment: str
@@ -54,45 +54,45 @@ class Broken:
         return f'the {noun} "{self.sentence}"'
 
 
-def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
+def group_by_reason(broken: Iterable[UnkeptPromise]) -> list[tuple[UnkeptPromise, int]]:
     """Return one broken promise for each reason, and how many more have the same one. Lost data comes first."""
-    by_reason: dict[tuple[str, str, str], list[Broken]] = {}
+    by_reason: dict[tuple[str, str, str], list[UnkeptPromise]] = {}
     for promise in sorted(broken, key=urgency):
         reason = promise.follows_from or promise.why
         by_reason.setdefault((promise.experiment, promise.verdict, reason), []).append(promise)
     return [(first, len(more)) for first, *more in by_reason.values()]
 
 
-def urgency(broken: Broken) -> tuple[bool, int]:
+def urgency(broken: UnkeptPromise) -> tuple[bool, int]:
     """Return the key that sorts lost data first, and then the worse verdict."""
     return not broken.lost_data, DISPLAY_ORDER.index(broken.verdict)
 
 
-def first_reasons(broken: Iterable[Broken], most: int) -> list[tuple[Broken, int]]:
-    """Return the first `most` entries of `reasons`, and every further one that is about lost data."""
+def most_urgent_reasons(broken: Iterable[UnkeptPromise], most: int) -> list[tuple[UnkeptPromise, int]]:
+    """Return the first `most` entries of `group_by_reason`, and every further one that is about lost data."""
     return [
         (promise, more)
-        for position, (promise, more) in enumerate(reasons(broken))
+        for position, (promise, more) in enumerate(group_by_reason(broken))
         if position < most or promise.lost_data
     ]
 
 
-def alike(more: int) -> str:
+def and_more_suffix(more: int) -> str:
     """Return what follows a promise whose reason others share."""
     return f" (and {more} more for the same reason)" if more else ""
 
 
-def not_kept(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> list[Broken]:
+def unkept_promises(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> list[UnkeptPromise]:
     """Return the verdicts that were not kept, the most urgent first. `about_data` has the ids of such promises."""
     broken = [
-        Broken(
+        UnkeptPromise(
             experiment=verdict.experiment,
             promise=verdict.promise,
-            sentence=sentence(verdict),
+            sentence=promise_sentence(verdict),
             verdict=verdict.verdict,
             why=verdict.why or "no reason was given",
             reproduce=verdict.reproduce,
-            measured=_measured(verdict),
+            measured=_worst_measurement(verdict),
             lost_data=verdict.verdict == FAIL and verdict.promise in about_data,
             told=_plain_reason(verdict),
         )
@@ -102,7 +102,7 @@ def not_kept(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> l
     return sorted(broken, key=urgency)
 
 
-def with_one_cause(broken: list[Broken], promised: list[Verdict]) -> list[Broken]:
+def with_single_point_first(broken: list[UnkeptPromise], promised: list[Verdict]) -> list[UnkeptPromise]:
     """Put a single point of failure first, and mark the late recoveries that only follow from it.
 
     Without that server, service could not return before we undid the fault, so they have no cause of their own.
@@ -130,14 +130,14 @@ def _plain_reason(verdict: Verdict) -> str:
     )
 
 
-def _measured(verdict: Verdict) -> str:
+def _worst_measurement(verdict: Verdict) -> str:
     """Word the worst round's figure if it is a time or a percentage. A unit may go on, as in `ms after ...`."""
     worst, unit = verdict.measured.max, verdict.unit
     if not isinstance(worst, int | float) or not worst or verdict.verdict == UNKNOWN:
         return ""
     if unit.startswith("ms"):
         return format_duration(worst) + unit.removeprefix("ms")
-    return amount(worst, unit) if unit.startswith("%") else ""
+    return format_amount(worst, unit) if unit.startswith("%") else ""
 
 
 def is_skipped_test(verdict: Verdict) -> bool:

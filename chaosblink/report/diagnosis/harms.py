@@ -1,7 +1,8 @@
 """Words the headline of a diagnosis, such as `writes were down for 16 s (limit 6 s)`.
 
 A promise is an assertion about an experiment, and says what should have happened. The "harm" says what happened
-instead. The tables below have a template for each checker, the function that tests a promise, and `harm` fills it in.
+instead. The tables below have a template for each checker, the function that tests a promise, and `describe_harm` fills
+it in.
 
 A path is one measuring client; those that begin with USER_PATH_PREFIX call the user's own applications. Victims are the
 servers that the fault hit.
@@ -18,20 +19,21 @@ from chaosblink.judgement.impact.downtime import downtimes_worst_first
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.judgement.impact.store_figures import sum_stores
 from chaosblink.recording.verdicts import Verdict
-from chaosblink.report.cells import AFTER, allowed_loss
+from chaosblink.report.cells.data import describe_allowed_loss
 from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.outages import LIMIT_SUFFIXES
 from chaosblink.report.wording import counted
 
-READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
-DATA = {
+READ_HARMS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
+DATA_HARMS = {
     "durability": "{loss}",
     "bounded_loss": "{loss}",
     "single_leader": "two leaders accepted writes",
     "steps_down": "the old leader did not step down in time",
-    **READS,
+    **READ_HARMS,
 }
 """The harm by checker. In each of these tables, the first one that is broken makes the headline."""
-SERVICE = {
+SERVICE_HARMS = {
     "served_without": "there was no service without {victims}",
     **dict.fromkeys(("outage", "after_heal", "each_outage"), "{clients} {down}"),
     **dict.fromkeys(("applications", "each_stock_outage"), "client libraries{libraries} {down}"),
@@ -40,14 +42,14 @@ SERVICE = {
     "recovers_unaided": "service did not recover by itself",
     "normal_service": "service stayed worse than before the fault",
 }
-LEADERS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more often than allowed")
-SERVERS = {"redundancy": "a server {back}"}
+LEADER_HARMS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more often than allowed")
+REDUNDANCY_HARMS = {"redundancy": "a server {back}"}
 
 
-def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
+def describe_harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return the harm as a clause, with the figure that broke the limit."""
     limit = format_duration(broken.bound)
-    took = f"{format_duration(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
+    took = f"{format_duration(broken.worst)}{LIMIT_SUFFIXES.get(broken.checker, '')} (limit {limit})"
     if not broken.has_every_figure:  # a round has no time if its outage never ended
         down = f"did not recover (limit {limit})"
     elif _only_relapsed(broken):
@@ -55,11 +57,11 @@ def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     else:
         down = f"were down for {took}"
     libraries = _late_libraries(broken)
-    template = (DATA | SERVICE | LEADERS | SERVERS)[broken.checker]
+    template = (DATA_HARMS | SERVICE_HARMS | LEADER_HARMS | REDUNDANCY_HARMS)[broken.checker]
     return template.format(
-        loss=_loss(broken, rounds) if broken.checker in DATA else "",
+        loss=_describe_loss(broken, rounds) if broken.checker in DATA_HARMS else "",
         victims=join_names(sorted({name for figures in rounds for name in victims_of(figures.recorded)})),
-        clients=_clients(broken, rounds),
+        clients=_what_was_down(broken, rounds),
         libraries=f" ({join_names(libraries)})" if libraries else "",
         down=down,
         back=f"was missing for {took}" if broken.exceeds_bound else f"was not back in service within {limit}",
@@ -78,7 +80,7 @@ def _late_libraries(broken: Verdict) -> list[str]:
     return list(dict.fromkeys(client_kind_of(client) for fact in facts for client in fact.clients))
 
 
-def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
+def _what_was_down(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return what was down, such as `writes` or `requests to shop`."""
     paths = broken.terms.paths
     if applications := [
@@ -93,7 +95,7 @@ def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     return "logins" if writes_were_in_time else "writes or logins"
 
 
-def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
+def _describe_loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Say how the stored data differs from what was acknowledged, summed over all rounds."""
     promised_stores = broken.terms.stores or "all"
     sums = sum_stores(
@@ -106,7 +108,7 @@ def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     )
     is_application = promised_stores.startswith(USER_PATH_PREFIX)
     where = f" by the {promised_stores.removeprefix(USER_PATH_PREFIX)} application" if is_application else ""
-    allowance = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
+    allowance = f" (allowed: {describe_allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
         (sums.lost, "acknowledged write", f"lost{where}{allowance}"),
         (sums.phantom, "write", "stored although refused or never sent"),

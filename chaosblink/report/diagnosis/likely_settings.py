@@ -16,10 +16,10 @@ from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, Verdict, worst_judgement
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.wording import class_of
+from chaosblink.report.wording import component_class
 
 
-def evidence_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
+def worst_round_evidence(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
     """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
     not_kept = [verdict for verdict in verdicts if verdict.verdict in NOT_KEPT]
     worst_result = worst_judgement(*(verdict.verdict for verdict in not_kept))
@@ -34,7 +34,7 @@ def evidence_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> 
     return f"Round {worst.recorded.number}: {' '.join(worst.evidence.sentences)}"
 
 
-def advice_for(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
+def advice_on_settings(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
     """Return a sentence for each setting that explains a failure. `settings` is from run.json, by component."""
     advice: list[str] = []
     for verdict in verdicts:
@@ -46,7 +46,7 @@ def advice_for(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[Roun
 
 def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) -> Iterator[str]:
     """Ask the components that may have caused this round's failure for their advice."""
-    failure = _failure(verdict, figures)
+    failure = _as_failure(verdict, figures)
     suspects = figures.evidence.components
     if failure.lost_writes:
         stores = figures.recorded.stores(verdict.terms.stores or "all")
@@ -67,18 +67,18 @@ def deciding_rounds(verdict: Verdict, rounds: Sequence[RoundFigures]) -> Sequenc
     return [figures for figures in rounds if figures.recorded.number in numbers] or rounds
 
 
-def _failure(verdict: Verdict, figures: RoundFigures) -> Failure:
+def _as_failure(verdict: Verdict, figures: RoundFigures) -> Failure:
     """Describe a broken promise in the form that a product's `Advice` takes."""
     only_prose = all(fact.is_about(What.NOTE) for fact in verdict.facts)  # then the count of lost writes is unknown
     lost = max((fact.count or 0 for fact in verdict.facts_about(What.LOST)), default=None if only_prose else 0)
-    lost_and_regained_leader = figures.course.leader and figures.course.leader_was_hit
+    lost_and_regained_leader = figures.failover.leader and figures.failover.leader_was_hit
     return Failure(
         promise=verdict.promise,
         why="; ".join([verdict.why, *_server_errors(verdict), *figures.evidence.obstacles]),
         measured=verdict.measured.to_json(),
         bound=verdict.bound,
         experiment=verdict.experiment,
-        restarted=figures.course.restarted if lost_and_regained_leader else None,
+        restarted=figures.failover.restarted if lost_and_regained_leader else None,
         lost=lost,
     )
 
@@ -97,5 +97,5 @@ def _all_quotes(verdict: Verdict) -> list[str]:
 def _ask_product(settings: Any, component: str, failure: Failure, quotes: Sequence[str]) -> Iterator[str]:
     """Yield a component's advice, provided that the run could read its settings."""
     if isinstance(settings, dict) and isinstance(settings.get(component), dict):
-        advice = class_of(component).advice()
+        advice = component_class(component).advice()
         yield from advice.likely_settings(settings[component], replace(failure, causes=advice.causes_in(quotes)))

@@ -14,11 +14,11 @@ from typing import TypeGuard
 
 from markupsafe import Markup
 
-WIDE, NARROW = 1040, 350
+WIDE_PX, NARROW_PX = 1040, 350
 """Widths in CSS pixels of the two drawings of a graph: page column and phone."""
-FONT, LETTER = 11, 0.57
+FONT_PX, LETTER_WIDTH_EM = 11, 0.57
 """The size of text in pixels, and the width of an average letter as a share of it."""
-MARGIN = 10
+RIGHT_MARGIN_PX = 10
 """Pixels right of a plot."""
 SHAPES = {
     "ring": "m-4.2 0a4.2 4.2 0 1 0 8.4 0a4.2 4.2 0 1 0-8.4 0m1.8 0a2.4 2.4 0 1 1 4.8 0a2.4 2.4 0 1 1-4.8 0",
@@ -35,7 +35,7 @@ Point = tuple[float, float]
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
+class Graph:
     """One graph in two widths, ready for the page; `note` says how to read it."""
 
     title: str
@@ -45,7 +45,7 @@ class Figure:
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class Style:
     """A colour of report.css, with the dashes of a line or else the shape of a mark."""
 
     colour: str
@@ -75,7 +75,7 @@ class Scale:
         """Return round values for an axis: every power of ten, or at most `most` equal steps."""
         if self.logarithmic:
             return [10.0**power for power in range(round(math.log10(self.low)), round(math.log10(self.high)) + 1)]
-        step = round_step(self.high - self.low, most)
+        step = tick_step(self.high - self.low, most)
         first = math.ceil(self.low / step)
         last = math.floor(self.high / step + 1e-9)  # a float error must not drop the tick at `high`
         return [multiple * step for multiple in range(first, last + 1)]
@@ -86,16 +86,16 @@ def is_number(value: object) -> TypeGuard[int | float]:
     return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def round_step(span: float, most: int) -> float:
+def tick_step(span: float, most: int) -> float:
     """Return the smallest of 1, 2 or 5 times a power of ten that covers a span in at most `most` steps."""
     least = (span or 1) / most
     power = 10.0 ** math.floor(math.log10(least))
     return next(factor * power for factor in (1, 2, 5, 10) if factor * power >= least)
 
 
-def width_of(text: str) -> float:
+def text_width(text: str) -> float:
     """Estimate the pixels that a text needs."""
-    return len(text) * FONT * LETTER
+    return len(text) * FONT_PX * LETTER_WIDTH_EM
 
 
 class Canvas:
@@ -104,10 +104,10 @@ class Canvas:
     def __init__(self, width: int) -> None:
         self.width = width
         self.height = 2.0
-        self.right = width - MARGIN
+        self.right = width - RIGHT_MARGIN_PX
         self._parts: list[str] = []
 
-    def take(self, height: float) -> Point:
+    def reserve_height(self, height: float) -> Point:
         """Reserve the next rows of pixels, and return their top and bottom."""
         self.height += height
         return self.height - height, self.height
@@ -115,7 +115,7 @@ class Canvas:
     def text(self, x: float, y: float, text: str, colour: str = "ink", anchor: str = "start") -> None:
         """Write a text on the baseline `y`, in smaller letters if it would leave the drawing."""
         room = {"start": self.width - x, "end": x}.get(anchor, self.width)
-        size = f' font-size="{FONT * room / width_of(text):.1f}"' if width_of(text) > room else ""
+        size = f' font-size="{FONT_PX * room / text_width(text):.1f}"' if text_width(text) > room else ""
         place = f'x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}"'
         self._parts.append(f'<text {place} fill="var(--{colour})"{size}>{html.escape(text)}</text>')
 
@@ -124,16 +124,16 @@ class Canvas:
         place = f'x="{left:.1f}" y="{top:.1f}" width="{right - left:.1f}" height="{height:.1f}"'
         self._parts.append(f'<rect {place} fill="var(--{colour})"/>')
 
-    def line(self, points: Sequence[Point], look: Look, thickness: float = 1) -> None:
+    def line(self, points: Sequence[Point], look: Style, thickness: float = 1) -> None:
         """Connect points; a single one becomes a dot."""
         if len(points) == 1:
-            self.marks(points, Look(look.colour, shape="dot"))
+            self.marks(points, Style(look.colour, shape="dot"))
         elif points:
             path = " ".join(f"{x:.1f} {y:.1f}" for x, y in points)
             stroke = f'stroke="var(--{look.colour})" stroke-width="{thickness}" stroke-dasharray="{look.dashes}"'
             self._parts.append(f'<path d="M{path}" fill="none" {stroke} stroke-linejoin="round"/>')
 
-    def marks(self, points: Iterable[Point], look: Look) -> None:
+    def marks(self, points: Iterable[Point], look: Style) -> None:
         """Draw a mark at each point."""
         if look.shape == "dot":  # there are thousands, and a line without length is short to write
             path = "".join(f"M{x:.1f} {y:.1f}h0" for x, y in points)
@@ -143,14 +143,14 @@ class Canvas:
             paint = f'fill="var(--{look.colour})"'
         self._parts.append(f'<path d="{path}" {paint}/>')
 
-    def legend(self, looks: dict[str, Look]) -> None:
+    def legend(self, looks: dict[str, Style]) -> None:
         """Name the looks, in as many rows as they need."""
         sample_width, gap, row_height = 24, 14, 16  # pixels
         x = math.inf  # so that the first entry begins a row
         y = 0.0
         for name, look in looks.items():
-            if x + sample_width + width_of(name) > self.width:
-                top, _ = self.take(row_height)
+            if x + sample_width + text_width(name) > self.width:
+                top, _ = self.reserve_height(row_height)
                 x = 0
                 y = top + 7
             if look.shape:
@@ -158,43 +158,44 @@ class Canvas:
             else:
                 self.line([(x, y), (x + 20, y)], look, 2)
             self.text(x + sample_width, y + 4, name)
-            x += sample_width + width_of(name) + gap
-        self.take(8)
+            x += sample_width + text_width(name) + gap
+        self.reserve_height(8)
 
     def x_axis(self, x: Scale, title: str, grid_from: float | None = None) -> None:
         """Draw an axis below what was taken so far and, from the pixel `grid_from` down, a line for each tick."""
-        top, _ = self.take(34)
-        self.line([(x.start, top), (x.end, top)], Look("grid"))
-        for value in x.ticks(14 if self.width == WIDE else 6):
-            self.line([(x(value), top if grid_from is None else grid_from), (x(value), top + 5)], Look("grid"))
-            half = width_of(_number(value)) / 2
+        top, _ = self.reserve_height(34)
+        self.line([(x.start, top), (x.end, top)], Style("grid"))
+        for value in x.ticks(14 if self.width == WIDE_PX else 6):
+            self.line([(x(value), top if grid_from is None else grid_from), (x(value), top + 5)], Style("grid"))
+            half = text_width(_tick_label(value)) / 2
             centre = min(max(x(value), half), self.width - half)  # keeps the label inside the drawing
-            self.text(centre, top + 16, _number(value), "muted", "middle")
+            self.text(centre, top + 16, _tick_label(value), "muted", "middle")
         self.text((x.start + x.end) / 2, top + 30, title, "muted", "middle")
 
     def y_axis(self, y: Scale, left: float) -> None:
         """Draw a labelled line across the plot for each tick."""
         for value in y.ticks(4):
-            self.line([(left - 4, y(value)), (self.right, y(value))], Look("grid"))
-            self.text(left - 6, y(value) + 4, _number(value), "muted", "end")
+            self.line([(left - 4, y(value)), (self.right, y(value))], Style("grid"))
+            self.text(left - 6, y(value) + 4, _tick_label(value), "muted", "end")
 
     def svg(self, title: str, summary: str) -> Markup:
         """Return the drawing, with its title and a summary for screen readers."""
         number = next(_ids)
         return Markup(
-            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {self.width} {self.height:.0f}" font-size="{FONT}" '
-            f'role="img" aria-labelledby="title{number} summary{number}"><title id="title{number}">{html.escape(title)}'
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {self.width} {self.height:.0f}" '
+            f'font-size="{FONT_PX}" role="img" aria-labelledby="title{number} summary{number}">'
+            f'<title id="title{number}">{html.escape(title)}'
             f'</title><desc id="summary{number}">{html.escape(summary)}</desc>{"".join(self._parts)}</svg>'
         )
 
 
-def chart(title: str, summary: str, draw: Callable[[Canvas], object], note: str = "") -> Figure:
+def render_graph(title: str, summary: str, draw: Callable[[Canvas], object], note: str = "") -> Graph:
     """Let `draw` fill a canvas of each width; `summary` says in words what the graph shows."""
-    wide, narrow = Canvas(WIDE), Canvas(NARROW)
+    wide, narrow = Canvas(WIDE_PX), Canvas(NARROW_PX)
     draw(wide)
     draw(narrow)
-    return Figure(title, wide.svg(title, summary), narrow.svg(title, summary), note)
+    return Graph(title, wide.svg(title, summary), narrow.svg(title, summary), note)
 
 
-def _number(value: float) -> str:
+def _tick_label(value: float) -> str:
     return f"{value:,.10g}".replace("-", "\u2212")

@@ -8,32 +8,32 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart
+from chaosblink.report.graphs.canvas import Canvas, Graph, Scale, Style, render_graph
 from chaosblink.report.rounds.outages import ServiceOutage
 
-_IN_TIME, _LATE = Look("seg2", shape="square"), Look("fail", shape="square")
-_LIMIT, _STAGE = Look("ink", "3 2"), Look("ink", shape="triangle")
-_ROW = 26
+_IN_TIME, _LATE = Style("seg2", shape="square"), Style("fail", shape="square")
+_LIMIT, _STAGE = Style("ink", "3 2"), Style("ink", shape="triangle")
+_ROW_HEIGHT_PX = 26
 """Pixels of height for one service in one round."""
 _AXIS_ROOM = 1.03
 """The time axis runs a little past the last moment that is drawn."""
 
 
-def outages(rows: Sequence[ServiceOutage]) -> Figure | None:
+def outages_graph(rows: Sequence[ServiceOutage]) -> Graph | None:
     """Draw a labelled bar for each service in each round; None if none was ever down."""
     if not any(row.outage.spans for row in rows):
         return None
     last_ms = max(_last_moment_ms(row) for row in rows)
 
     def draw(canvas: Canvas) -> None:
-        canvas.legend(_looks_in_use(rows))
+        canvas.legend(_styles_in_use(rows))
         x = Scale(low=0, high=_AXIS_ROOM * last_ms / 1000, start=1, end=canvas.right)  # seconds to pixels
-        top, _ = canvas.take(_ROW * len(rows))
+        top, _ = canvas.reserve_height(_ROW_HEIGHT_PX * len(rows))
         canvas.x_axis(x, "seconds after the fault", grid_from=top)
         for position, row in enumerate(rows):
-            _draw_row(canvas, x, top + _ROW * position, row)
+            _draw_row(canvas, x, top + _ROW_HEIGHT_PX * position, row)
 
-    return chart("Outages in each round", "; ".join(row.sentence for row in rows), draw)
+    return render_graph("Outages in each round", "; ".join(row.sentence for row in rows), draw)
 
 
 def _last_moment_ms(row: ServiceOutage) -> float:
@@ -41,7 +41,7 @@ def _last_moment_ms(row: ServiceOutage) -> float:
     return max([row.limit_at_ms or 0, *row.stages_ms, *ends])
 
 
-def _looks_in_use(rows: Sequence[ServiceOutage]) -> dict[str, Look]:
+def _styles_in_use(rows: Sequence[ServiceOutage]) -> dict[str, Style]:
     """Return the entries of the legend, for only what these rows show."""
     looks = {}
     if any(row.outage.spans and not row.is_late for row in rows):
@@ -62,6 +62,6 @@ def _draw_row(canvas: Canvas, x: Scale, top: float, row: ServiceOutage) -> None:
         canvas.bar(left, max(right, left + 1), top + 15, 7, (_LATE if row.is_late else _IN_TIME).colour)
     if row.limit_at_ms:
         at = x(row.limit_at_ms / 1000)
-        canvas.line([(at, top + 12), (at, top + _ROW)], _LIMIT, 2)
+        canvas.line([(at, top + 12), (at, top + _ROW_HEIGHT_PX)], _LIMIT, 2)
     if row.stages_ms:
         canvas.marks([(x(ms / 1000), top + 20) for ms in row.stages_ms], _STAGE)

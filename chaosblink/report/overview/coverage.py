@@ -17,7 +17,7 @@ from chaosblink.recording.run_facts import is_cluster
 from chaosblink.recording.traits import traits_in_event
 from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_judgement
 from chaosblink.report import conditions
-from chaosblink.report.wording import class_of, counted, listed, protection_off
+from chaosblink.report.wording import component_class, counted, disabled_protection, prose_list
 
 CRASH, HAND_OVER, RESTART, FREEZE, PARTITION = "crash", "hand-over", "restart", "freeze", "partition"
 SLOW_NETWORK, DISK, OTHER = "slow network", "disk fault", "other"
@@ -59,8 +59,10 @@ class Coverage:
         cells = {kind: {part: row[kind] for part, row in self.grid.items() if kind in row} for kind in self.kinds}
         untried = {kind: [part for part, word in column.items() if word == NOT_RUN] for kind, column in cells.items()}
         never = [kind for kind, parts in untried.items() if parts and len(parts) == len(cells[kind])]
-        gaps = [f"any {listed(never, 'or')}"] if never else []
-        gaps += [f"{kind} of {listed(parts, 'or')}" for kind, parts in untried.items() if parts and kind not in never]
+        gaps = [f"any {prose_list(never, 'or')}"] if never else []
+        gaps += [
+            f"{kind} of {prose_list(parts, 'or')}" for kind, parts in untried.items() if parts and kind not in never
+        ]
         return f"Not tried: {'; '.join(gaps)}." if gaps else ""
 
     def not_applicable(self) -> str:
@@ -75,14 +77,16 @@ class Coverage:
         if len(self.never_hit) > _NAMED:
             yield f"No fault was aimed at the other {len(self.never_hit)} components."
         elif self.never_hit:
-            yield f"No fault was aimed at {listed(self.never_hit, 'or')}."
+            yield f"No fault was aimed at {prose_list(self.never_hit, 'or')}."
         for setting, count in self.switched_off.items():
             yield f"The protection `{setting}` is off, so {counted(count, 'test')} did not run."
 
 
-def of(run: Run, rounds: Iterable[tuple[Round, str]], verdicts: Sequence[Verdict], is_maintenance: bool) -> Coverage:
+def coverage_of(
+    run: Run, rounds: Iterable[tuple[Round, str]], verdicts: Sequence[Verdict], is_maintenance: bool
+) -> Coverage:
     """Return the coverage of a run, given each round with the verdict on its experiment."""
-    off = Counter(setting for each in verdicts if (setting := protection_off(each)))
+    off = Counter(setting for each in verdicts if (setting := disabled_protection(each)))
     elsewhere = sum(each.is_for_other_platforms for each in verdicts) - off.total()
     if is_maintenance:
         return Coverage(switched_off=dict(off), for_other_platforms=elsewhere, is_maintenance=True)
@@ -95,7 +99,9 @@ def of(run: Run, rounds: Iterable[tuple[Round, str]], verdicts: Sequence[Verdict
         _title(part): {kind: row.get(kind, NOT_RUN) for kind in kinds if kind in row or _applies(kind, part)}
         for part, row in sorted(tried.items(), key=lambda each: (each[0] == _NODE, each[0]))
     }
-    never_hit = [_title(part) for part in conditions.deployed(run) if tried and part not in (*tried, "kubernetes")]
+    never_hit = [
+        _title(part) for part in conditions.deployed_versions(run) if tried and part not in (*tried, "kubernetes")
+    ]
     return Coverage(kinds if grid else [], grid, never_hit, dict(off), elsewhere)
 
 
@@ -131,10 +137,10 @@ def _kind(bitten: Event) -> str:
 def _applies(kind: str, component: str) -> bool:
     if component == _NODE:
         return kind in (CRASH, FREEZE, PARTITION)
-    server = class_of(component)
+    server = component_class(component)
     is_store = bool(server.leading or server.all_write)
     return {OTHER: False, HAND_OVER: bool(server.leading), DISK: is_store}.get(kind, True)
 
 
 def _title(component: str) -> str:
-    return _TITLES.get(component) or class_of(component).title or component
+    return _TITLES.get(component) or component_class(component).title or component

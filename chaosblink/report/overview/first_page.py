@@ -9,37 +9,38 @@ from functools import partial
 from chaosblink.recording.snapshot import Snapshot
 from chaosblink.recording.verdicts import DISPLAY_ORDER, NOT_RUN, PASS
 from chaosblink.recording.waivers import Waiver
-from chaosblink.report.diagnosis.broken import first_reasons
-from chaosblink.report.overview import view as shared
-from chaosblink.report.overview.fault_row import FaultRow, lost_data
+from chaosblink.report.diagnosis.broken import most_urgent_reasons
+from chaosblink.report.overview import view
+from chaosblink.report.overview.fault_row import FaultRow, broke_data_promise
 from chaosblink.report.overview.summary import Summary
-from chaosblink.report.wording import View
+from chaosblink.report.wording import TemplateValues
 from chaosblink.signoff.comparison import Comparison
 from chaosblink.signoff.figure_change import WORSE
 from chaosblink.signoff.signature import Decision
 
-FAULTS = 6
+MAX_FAULTS = 6
 """The most faults on the first page. The default run has that many."""
-REASONS = 3
+MAX_REASONS = 3
 """The most reasons or warnings that are listed in one place, unless more are about lost data."""
 _SKIPPED = 2
 """With more reasons than these, what was not run moves to the details."""
 
 
-def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None) -> View:
+def first_page_values(
+    summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None
+) -> TemplateValues:
     """Return the faults of the first page, those that move to the details, and the waivers."""
     worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
     faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
-    skipped = [*shared.skipped(summary)]
+    skipped = [*view.notes_on_skipped(summary)]
     return {
-        "faults": faults[:FAULTS],
-        "others": faults[FAULTS:],
-        "others_not_kept": sum(fault.verdict not in (PASS, NOT_RUN) for fault in faults[FAULTS:]),
-        "about_others": _about(faults[FAULTS:]),
+        "faults": faults[:MAX_FAULTS],
+        "others": faults[MAX_FAULTS:],
+        "others_not_kept": sum(fault.verdict not in (PASS, NOT_RUN) for fault in faults[MAX_FAULTS:]),
+        "about_others": _about(faults[MAX_FAULTS:]),
         "skipped": skipped if len(skipped) > _SKIPPED else [],
-        "most": REASONS,
-        "listed": partial(first_reasons, most=REASONS),
-        "view": shared,
+        "most": MAX_REASONS,
+        "listed": partial(most_urgent_reasons, most=MAX_REASONS),
         "worse": worse,
         "waivers": [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])],
     }
@@ -47,7 +48,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
 
 def _worry(fault: FaultRow, worse: int) -> tuple[float, ...]:
     """Order by lost data, two leaders, verdict, regressions, allowed losses, no failover, and then outages."""
-    failures = not lost_data(fault), not fault.two_leaders, DISPLAY_ORDER.index(fault.verdict)
+    failures = not broke_data_promise(fault), not fault.two_leaders, DISPLAY_ORDER.index(fault.verdict)
     without_logins_ms = fault.logins.figures.get("down") or 0
     return *failures, -worse, not _lost(fault), not fault.caveat, -without_logins_ms, -_share(fault)
 

@@ -9,7 +9,7 @@ from chaosblink.judgement.impact.fault import Impact, impact_of
 from chaosblink.judgement.verdicts import by_experiment
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import Verdict
-from chaosblink.report.overview.fault_row import FaultRow, fault_row
+from chaosblink.report.overview.fault_row import FaultRow, build_fault_row
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
 
 
@@ -26,11 +26,11 @@ class JudgedRun:
     """The impacts in words."""
 
 
-def judged_run(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> JudgedRun:
+def gather_judged_run(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> JudgedRun:
     """Join the verdicts with the figures that `measure_run` has returned."""
     promised, impacts, faults = by_experiment(verdicts), {}, {}
     for experiment in experiments:
         judged = promised.get(experiment.name, [])
         impact = impacts[experiment.name] = impact_of(judged, experiment.rounds)
-        faults[experiment.name] = fault_row(run, experiment, verdicts, judged, impact)
+        faults[experiment.name] = build_fault_row(run, experiment, verdicts, judged, impact)
     return JudgedRun(run, verdicts, experiments, promised, impacts, faults)

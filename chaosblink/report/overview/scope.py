@@ -17,9 +17,9 @@ from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.rule_results import FAIL, OFF, PASS
 from chaosblink.recording.run_facts import SHARDS
-from chaosblink.report.wording import class_of, counted
+from chaosblink.report.wording import component_class, counted
 
-OFFERED = "experiments_offered"
+EXPERIMENTS_OFFERED_KEY = "experiments_offered"
 """The key of run.json with the number of experiments from which the run chose."""
 
 
@@ -38,7 +38,7 @@ class Scope:
     """How many rules were applied, and why the others were not."""
 
 
-def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
+def scope_of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
     """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
     every = [reading for each in rounds if (reading := each.readiness)]
     vanished = [line for each in rounds for line in _vanished(each)]
@@ -60,7 +60,7 @@ def _vanished(recorded: Round) -> Iterator[str]:
 
 def _left_out(run: Run) -> Iterator[str]:
     parts = run.facts_with_shards
-    offered = max((count for part in parts if isinstance(count := part.get(OFFERED), int)), default=0)
+    offered = max((count for part in parts if isinstance(count := part.get(EXPERIMENTS_OFFERED_KEY), int)), default=0)
     if (left := offered - len(run.experiments)) > 0:
         yield f"This run left out {left} of {offered} experiments."
 
@@ -71,7 +71,7 @@ def _helped(run: Run) -> Iterator[str]:
     for component, entry in values.items() if isinstance(values, dict) else ():
         if isinstance(entry, dict) and "after_start" in entry:
             did = "unsealed" if "unseal" in str(entry["after_start"]) else "helped"
-            title = class_of(component).title or component
+            title = component_class(component).title or component
             yield f"The suite {did} each restarted server of {title} with `after_start`, so none had to return alone."
 
 
@@ -96,7 +96,7 @@ def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
         was, now, title = (
             _total(with_store[0].before, component),
             _total(with_store[-1].after, component),
-            class_of(component).title or component,
+            component_class(component).title or component,
         )
         known = [
             size for each in with_store for reading in (each.before, each.after) if (size := _total(reading, component))

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from chaosblink.judgement.impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, results_by_victims
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.rounds.figures import ExperimentFigures
-from chaosblink.report.wording import title
+from chaosblink.report.wording import experiment_title
 
 TOGETHER = " + "
 
@@ -42,7 +42,8 @@ def single_points(promised: Mapping[str, Sequence[Verdict]], experiments: Sequen
         promised, {each.name: [one.recorded for one in each.rounds] for each in experiments}
     )
     shown = {
-        title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in states_by_victims.items()
+        experiment_title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state
+        for hit, state in states_by_victims.items()
     }
     states = (NEEDED, ACCEPTED, NOT_KNOWN, SPARE)
     return SinglePoints(*(sorted(name for name in shown if shown[name] == state) for state in states))

@@ -12,9 +12,9 @@ from chaosblink.judgement.impact.downtime import AFTER_HEAL_CHECKER, EACH_OUTAGE
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.outages import limit_at_ms
 
-BOUND_AT, END_AT = 84.0, 98.0
+LIMIT_AT_PERCENT, END_AT_PERCENT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""
-THINNEST = 0.6
+MIN_WIDTH_PERCENT = 0.6
 """Percent of the width that even the shortest interruption gets."""
 
 
@@ -42,7 +42,7 @@ class Strip:
     """The same in words, for screen readers."""
 
 
-def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
+def lay_out_strip(downtime: Downtime[RoundFigures]) -> Strip | None:
     """Return the strip of the worst round; None if no writer was measured.
 
     Where each interruption has a bound of its own, the strip shows only the longest.
@@ -55,14 +55,16 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         start, stages = "longest", list[float]()
         spans = [(0.0, max(each.outage.longest_ms for each in downtime.rounds))]
     else:
-        start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
+        start, stages = "fault", [hit.ms for hit in one.triggers if hit.ms is not None]
         led_ms = one.recovery.stage("new leader").ms if one.recovery else None
         spans = list(worst.outage.spans)
         bound_ms = limit_at_ms(downtime.checker, downtime.bound, spans, one.recorded)
         if downtime.checker == AFTER_HEAL_CHECKER and one.recorded.reverted_at is not None:
             end_ms = (one.recorded.reverted_at - one.recorded.fault_at) / 1e6
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
-    per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
+    per_percent = (
+        max((bound_ms or 0) / LIMIT_AT_PERCENT, latest / (END_AT_PERCENT if bound_ms else LIMIT_AT_PERCENT)) or 1
+    )
 
     def place(ms: float) -> float:
         return round(max(ms, 0) / per_percent, 1)
@@ -75,7 +77,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
     leader = None if led_ms is None else _mark(place(led_ms), f"{who} {format_duration(led_ms)}")
     return Strip(
         start=start if end_ms is None else f"fault for {format_duration(end_ms)}",
-        outages=[(place(begin), max(place(end - begin), THINNEST)) for begin, end in spans],
+        outages=[(place(begin), max(place(end - begin), MIN_WIDTH_PERCENT)) for begin, end in spans],
         never_back=worst.outage.down_at_end,
         bound=bound,
         leader=leader,
@@ -89,4 +91,4 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
 
 def _mark(at: float, label: str) -> Mark:
     """Anchor a label so that it stays inside the strip."""
-    return Mark(at, label, "start" if at < 22 else "end" if at > BOUND_AT else "middle")
+    return Mark(at, label, "start" if at < 22 else "end" if at > LIMIT_AT_PERCENT else "middle")

@@ -14,15 +14,18 @@ from chaosblink.recording import summary_file
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import conditions, outcome_words, stated_load
-from chaosblink.report.diagnosis.broken import Broken, is_skipped_test, not_kept, reasons
+from chaosblink.report.diagnosis.broken import UnkeptPromise, group_by_reason, is_skipped_test, unkept_promises
+from chaosblink.report.json_text import format_time, json_as_text
+from chaosblink.report.outcome_words import advice_if_not_timed
 from chaosblink.report.overview import coverage, scope
 from chaosblink.report.overview.coverage import Coverage
-from chaosblink.report.overview.fault_row import FaultRow, lost_data
-from chaosblink.report.overview.judged_run import JudgedRun, judged_run
+from chaosblink.report.overview.fault_row import FaultRow, broke_data_promise
+from chaosblink.report.overview.judged_run import JudgedRun, gather_judged_run
 from chaosblink.report.overview.scope import Scope
 from chaosblink.report.overview.single_points import SinglePoints, single_points
+from chaosblink.report.rates import rates_summary
 from chaosblink.report.rounds.figures import ExperimentFigures
-from chaosblink.report.wording import counted, sentence, title
+from chaosblink.report.wording import counted, experiment_title, promise_sentence
 from chaosblink.system import version
 from chaosblink.system.subject import abbreviate_commit
 
@@ -45,7 +48,7 @@ class Summary:
     commit: str
     when: str
     faults: list[FaultRow]
-    broken: list[Broken]
+    broken: list[UnkeptPromise]
     """Those without a fault: of the conformance suites, or the run's own files."""
     not_run: dict[str, list[str]]
     """What was not run, by reason. Conformance tests that do not apply to this platform are only counted."""
@@ -91,7 +94,7 @@ class Summary:
 
 def summarise(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> Summary:
     """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
-    return summary_of(judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
+    return summary_of(gather_judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
 
 
 def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
@@ -107,33 +110,36 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         promises=len(verdicts) - words.count(NOT_RUN),
         rounds=len(every),
         disturbed=sum(bool(one.disturbed) for one in every),
-        duration=conditions.duration(run),
-        target=conditions.text(run.facts.get("target")),
-        commit=conditions.commit(run),
+        duration=conditions.run_duration_text(run),
+        target=json_as_text(run.facts.get("target")),
+        commit=conditions.chaosblink_commit(run),
         subject=str(run.facts.get("subject") or ""),
-        when=conditions.moment(run.facts.get("wall")),
+        when=format_time(run.facts.get("wall")),
         faults=sorted(
-            judged.faults.values(), key=lambda fault: (not lost_data(fault), DISPLAY_ORDER.index(fault.verdict))
+            judged.faults.values(),
+            key=lambda fault: (not broke_data_promise(fault), DISPLAY_ORDER.index(fault.verdict)),
         ),
-        broken=not_kept(verdict for verdict in outcome.verdicts if verdict.experiment not in titles),
+        broken=unkept_promises(verdict for verdict in outcome.verdicts if verdict.experiment not in titles),
         not_run=_not_run([row for row in verdicts if not row.is_for_other_platforms], left_out),
-        timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
+        timed_again=[*_attempts_not_counted(verdicts, titles), *_false_starts(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
-        tested=conditions.tested(run.facts),
-        rates=conditions.rates(run),
-        load=stated_load.of_run([one.recorded for one in every]),
-        people=stated_load.of_people(one.people for one in every),
-        sent=stated_load.really_sent([one.sent for one in every]),
-        versions=conditions.versions(run),
+        tested=conditions.tested_phrase(run.facts),
+        rates=rates_summary(run),
+        load=stated_load.describe_load([one.recorded for one in every]),
+        people=stated_load.describe_people(one.people for one in every),
+        sent=stated_load.describe_sent_load([one.sent for one in every]),
+        versions=conditions.store_versions(run),
         coverage=_coverage(judged),
-        logins_through=conditions.logins_through(run),
-        left_behind=conditions.left_behind(run),
-        about_stand_ins=conditions.words(run).get("stand_ins") or {},
-        advice=conditions.advice(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
+        logins_through=conditions.login_method(run),
+        left_behind=conditions.data_left_behind(run),
+        about_stand_ins=conditions.platform_phrases(run).get("stand_ins") or {},
+        advice=advice_if_not_timed(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
         exit_code=outcome.code,
-        notes=outcome_words.notes(outcome),
+        notes=outcome_words.outcome_notes(outcome),
         skipped_tests=_skipped_tests(verdicts),
-        scope=scope.of(run, [one.recorded for one in every], [row.promise for row in verdicts if row.verdict == FAIL]),
+        scope=scope.scope_of(
+            run, [one.recorded for one in every], [row.promise for row in verdicts if row.verdict == FAIL]
+        ),
         single_points=single_points(judged.promised, experiments),
     )
 
@@ -141,10 +147,12 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
 def _coverage(judged: JudgedRun) -> Coverage:
     rounds = [(one, judged.faults[each.name].verdict) for each in judged.experiments for one in each.rounds]
     is_maintenance = any(one.maintenance for one, _ in rounds)
-    return coverage.of(judged.run, [(one.recorded, word) for one, word in rounds], judged.verdicts, is_maintenance)
+    return coverage.coverage_of(
+        judged.run, [(one.recorded, word) for one, word in rounds], judged.verdicts, is_maintenance
+    )
 
 
-def headline(summary: Summary) -> list[str]:
+def headline_facts(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
     tested = [f"tested {abbreviate_commit(summary.subject)}"] if summary.subject else []
@@ -154,12 +162,12 @@ def headline(summary: Summary) -> list[str]:
     return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
 
 
-def all_reasons(summary: Summary) -> list[tuple[Broken, int]]:
+def all_reasons(summary: Summary) -> list[tuple[UnkeptPromise, int]]:
     """Return the reasons of the whole run."""
-    return reasons([*summary.broken, *(broken for fault in summary.faults for broken in fault.broken)])
+    return group_by_reason([*summary.broken, *(broken for fault in summary.faults for broken in fault.broken)])
 
 
-def read(run: Path) -> Summary:
+def read_summary(run: Path) -> Summary:
     """Read the summary that was written into the run folder."""
     return summary_file.read(run, Summary)
 
@@ -178,7 +186,7 @@ def _not_run(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, li
     for verdict in verdicts:
         if verdict.verdict == NOT_RUN and not is_skipped_test(verdict):
             name = verdict.experiment
-            what = title(name) if name in left_out else sentence(verdict)
+            what = experiment_title(name) if name in left_out else promise_sentence(verdict)
             names = by_reason.setdefault(verdict.why or "no reason was given", [])
             if what not in names:
                 names.append(what)
@@ -188,7 +196,7 @@ def _not_run(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, li
     }
 
 
-def _timed_again(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str]:
+def _attempts_not_counted(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str]:
     """List each attempt that did not count for a promise, with the fullest of its reasons."""
     reasons: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
@@ -198,7 +206,7 @@ def _timed_again(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str
     return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in reasons.items()]
 
 
-def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:
+def _false_starts(experiments: Sequence[ExperimentFigures]) -> list[str]:
     return [
         f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first: {one.false_starts[-1]}"
         for experiment in experiments

@@ -1,1 +1,1 @@
-"""Reads from each round what explains its figures: the course of its recovery, its losses, and its evidence."""
+"""Reads from each round what explains its figures: its failover, its losses, and its evidence."""

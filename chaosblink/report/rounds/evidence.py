@@ -1,6 +1,6 @@
 """Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing.
 
-A round is one injection of a fault, at `fault_at` (ns), and victims are the servers that it hit. Its `Course` has the
+A round is one injection of a fault, at `fault_at` (ns), and victims are the servers that it hit. Its `Failover` has the
 moments of the failover, in ms after the fault. A store is one replicated database, and a path is one measuring client.
 A stock client is a client library with its default settings; its operations are in `recorded.applications`.
 
@@ -22,10 +22,10 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
-from chaosblink.report.rounds.losses import Loss, losses
-from chaosblink.report.rounds.recovery import Course, hit_stores
+from chaosblink.report.rounds.losses import Loss, losses_of
+from chaosblink.report.rounds.recovery import Failover, stores_with_victims
 from chaosblink.report.rounds.turnover import FailedLogins, failed_logins
-from chaosblink.report.wording import class_of
+from chaosblink.report.wording import component_class
 
 _STUCK_MS = 5000.0
 """A write that still waits this long after new connections work again is not just late."""
@@ -47,26 +47,30 @@ class Evidence:
     remedies: list[str] = field(default_factory=list)
     """Those of the sentences that say what to change."""
     logins: FailedLogins | None = None
-    calm_ms: float = math.inf
+    normal_again_ms: float = math.inf
     """From then on, every client was served and every server was back for good."""
     dead: list[str] = field(default_factory=list)
     """The servers that no longer ran at the last look, although the fault had not hit them."""
 
 
-def evidence(recorded: Round, course: Course) -> Evidence:
+def evidence_of_round(recorded: Round, failover: Failover) -> Evidence:
     """Return the evidence of a round; none if its fault was not recorded."""
     if recorded.t0 is None:
         return Evidence()
-    lost = losses(recorded)
+    lost = losses_of(recorded)
     errors = _server_errors(recorded)
-    remedies = list(_hung_clients(recorded) if course.traits.silent else _open_connections(recorded, course))
+    remedies = list(
+        _clients_hung_by_power_loss(recorded)
+        if failover.traits.silent
+        else _clients_hung_on_old_leader(recorded, failover)
+    )
     sentences = [
-        *_times(recorded, course),
+        *_describe_times_of_day(recorded, failover),
         *(loss.sentence for loss in lost),
         *_commonest_error(errors),
         *remedies,
-        *_states(recorded),
-        *_files(recorded),
+        *_describe_server_states(recorded),
+        *_point_to_files(recorded),
     ]
     obstacles = (
         line
@@ -77,12 +81,12 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     return Evidence(
         sentences=sentences,
         losses=lost,
-        components=sorted({recorded.component, *hit_stores(recorded).values()}),
+        components=sorted({recorded.component, *stores_with_victims(recorded).values()}),
         errors=errors,
         obstacles=list(dict.fromkeys(obstacles))[:_MAX_OBSTACLES],
         remedies=remedies,
         logins=failed_logins(recorded),
-        calm_ms=_calm_ms(recorded),
+        normal_again_ms=_normal_again_ms(recorded),
         dead=_dead_bystanders(recorded),
     )
 
@@ -95,7 +99,7 @@ def _server_errors(recorded: Round) -> list[tuple[float, str]]:
     ]
 
 
-def _calm_ms(recorded: Round) -> float:
+def _normal_again_ms(recorded: Round) -> float:
     """Return from when on service was normal, in ms after the fault; infinity if it never was.
 
     That is MIN_WINDOW_NS after the last disturbance: a missing server, a failed operation, or a change of role.
@@ -119,26 +123,26 @@ def _role_changes(recorded: Round) -> Iterator[int]:
         last[server] = role
 
 
-def _snapshots(recorded: Round) -> list[dict[str, Any]]:
+def _state_snapshots(recorded: Round) -> list[dict[str, Any]]:
     """Return the snapshots of the servers' states that are not empty."""
     return [event.data for event in recorded.events if event.kind == SERVER_STATES_EVENT and event.data["servers"]]
 
 
 def _dead_bystanders(recorded: Round) -> list[str]:
     """Return the servers that are down in the last snapshot, although the fault did not hit them."""
-    if not (snapshots := _snapshots(recorded)):
+    if not (snapshots := _state_snapshots(recorded)):
         return []
     states = snapshots[-1]["servers"]
     return [name for name, state in states.items() if state == "down" and name not in victims_of(recorded)]
 
 
-def _times(recorded: Round, course: Course) -> Iterator[str]:
+def _describe_times_of_day(recorded: Round, failover: Failover) -> Iterator[str]:
     """Yield a sentence with the main moments as times of day, so that the user can find them in logs."""
     if not (clock := WallClock.of_round(recorded.settings)):
         return
     is_maintenance = maintenance_facts(recorded)  # the user's own command ran in place of a fault
     beginning = "The maintenance began" if is_maintenance else f"The fault hit {join_names(victims_of(recorded))}"
-    later_ms = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
+    later_ms = {f"{failover.leader} led": failover.leader_ms, "we ended the fault": failover.undone_ms}
     later = sorted((recorded.fault_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
     clauses = [f"{beginning} at {clock.utc_time(recorded.fault_at):%H:%M:%S} UTC"]
     clauses += [f"{what} at {clock.utc_time(at):%H:%M:%S}" for at, what in later]
@@ -150,7 +154,7 @@ def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
         yield f'The servers\' most frequent error ({count:,} x) was "{error}".'
 
 
-def _hung_clients(recorded: Round) -> Iterator[str]:
+def _clients_hung_by_power_loss(recorded: Round) -> Iterator[str]:
     """After a power loss, name the stock clients that hung on a dead connection, and the settings that they need."""
     hung_by_store: dict[str, set[str]] = {}
     for op in recorded.applications:
@@ -159,7 +163,7 @@ def _hung_clients(recorded: Round) -> Iterator[str]:
     for store, clients in sorted(hung_by_store.items()):
         yield (
             f"{join_names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
-            f"connection. Clients need {class_of(store).advice().if_silent}."
+            f"connection. Clients need {component_class(store).advice().if_silent}."
         )
 
 
@@ -176,21 +180,21 @@ def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
     return any(waited_from < op.start < op.end < latest_end and op.end > earliest_end for op in successes)
 
 
-def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
+def _clients_hung_on_old_leader(recorded: Round, failover: Failover) -> Iterator[str]:
     """Name the stock clients whose write began before the failover, and hung for as long as the old leader did."""
-    if course.leader_ms is None or course.followed_ms is None or course.undone_ms is None:
+    if failover.leader_ms is None or failover.followed_ms is None or failover.undone_ms is None:
         return
-    if course.undone_ms - course.followed_ms < _STUCK_MS:  # too short to tell a hung client from a late one
+    if failover.undone_ms - failover.followed_ms < _STUCK_MS:  # too short to tell a hung client from a late one
         return
-    if not course.leader_was_hit or course.restarted or not course.traits.hangs:
+    if not failover.leader_was_hit or failover.restarted or not failover.traits.hangs:
         return
-    began_before = recorded.fault_at + min(course.leader_ms, _STUCK_MS) * 1e6
-    fault_end = recorded.fault_at + course.undone_ms * 1e6
+    began_before = recorded.fault_at + min(failover.leader_ms, _STUCK_MS) * 1e6
+    fault_end = recorded.fault_at + failover.undone_ms * 1e6
     hung = {op.path for op in recorded.applications if op.start < began_before and op.end > fault_end}
-    if not (clients := sorted(client_kind_of(path) for path in hung if store_of(path) == course.store)):
+    if not (clients := sorted(client_kind_of(path) for path in hung if store_of(path) == failover.store)):
         return
-    waited = f"New connections reached {course.leader}, but the open connections of {join_names(clients)} waited for"
-    if course.traits.removes == "node":
+    waited = f"New connections reached {failover.leader}, but the open connections of {join_names(clients)} waited for"
+    if failover.traits.removes == "node":
         yield (
             f"{waited} the lost node. Give the clients a deadline for each query, because a proxy on that node "
             "cannot close its connections."
@@ -202,10 +206,10 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
         )
 
 
-def _states(recorded: Round) -> Iterator[str]:
+def _describe_server_states(recorded: Round) -> Iterator[str]:
     """Yield a sentence for each snapshot of the servers, followed by what they said hindered their recovery."""
     victims = victims_of(recorded)
-    for snapshot in _snapshots(recorded):
+    for snapshot in _state_snapshots(recorded):
         servers_by_state: dict[str, list[str]] = {}
         for name, state in snapshot["servers"].items():
             is_our_doing = snapshot["under_fault"] and name in victims and state in ("down", "no answer")
@@ -218,7 +222,7 @@ def _states(recorded: Round) -> Iterator[str]:
             yield f"{obstacle[0].upper()}{obstacle[1:]}."
 
 
-def _files(recorded: Round) -> Iterator[str]:
+def _point_to_files(recorded: Round) -> Iterator[str]:
     """Yield a sentence that points to the round's files with more evidence."""
     folder = recorded.folder
     files = [name for name in (LOST_WRITES, WALL_EVENTS) if (folder / name).exists()]

@@ -14,23 +14,23 @@ from dataclasses import dataclass, field, replace
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.measured import MeasuredRound, measure_round, readable_parts
 from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds
-from chaosblink.report.rounds.evidence import Evidence, evidence
-from chaosblink.report.rounds.maintenance import Watched, watched
-from chaosblink.report.rounds.recovery import Course, course
-from chaosblink.report.rounds.staged import Hit, hits
-from chaosblink.report.wording import class_of, title
+from chaosblink.report.rounds.evidence import Evidence, evidence_of_round
+from chaosblink.report.rounds.maintenance import MaintenanceView, maintenance_view
+from chaosblink.report.rounds.recovery import Failover, failover_of
+from chaosblink.report.rounds.staged import Trigger, triggers_of
+from chaosblink.report.wording import component_class, experiment_title
 
 
 @dataclass(frozen=True)
 class RoundFigures(MeasuredRound):
     """A round's figures, and what the page tells about their causes."""
 
-    hits: list[Hit] = field(default_factory=list)
+    triggers: list[Trigger] = field(default_factory=list)
     """The stages of the failover at which the experiment ended its fault or added another."""
-    course: Course = field(default_factory=Course)
+    failover: Failover = field(default_factory=Failover)
     """The moments of the failover."""
     evidence: Evidence = field(default_factory=Evidence)
-    maintenance: Watched | None = None
+    maintenance: MaintenanceView | None = None
     """What the user's own command did, if it ran in place of a fault."""
 
     @property
@@ -47,7 +47,7 @@ class RoundFigures(MeasuredRound):
 
 @dataclass(frozen=True, slots=True)
 class ExperimentFigures:
-    """An experiment's rounds in order; `title` and `description` are those of its Chaos Toolkit file."""
+    """An experiment's rounds in order; `experiment_title` and `description` are those of its Chaos Toolkit file."""
 
     name: str
     title: str
@@ -65,12 +65,12 @@ class _MeasuredRounds(StoredRounds):
         for position, recorded in enumerate(StoredRounds.__iter__(self)):
             yield recorded
             if position not in self.by_position:
-                # An error must not stop the judgement. `measure` tries this round again, and then raises it.
+                # An error must not stop the judgement. `measure_experiment` tries this round again, and then raises it.
                 with suppress(Exception):
-                    self.by_position[position] = _without_recordings(figures(recorded))
+                    self.by_position[position] = _without_recordings(round_figures(recorded))
 
 
-def measured_in_passing(run: Run) -> Run:
+def with_cached_figures(run: Run) -> Run:
     """Return the same run, with rounds that keep their figures for `measure_run` once they have been judged."""
     experiments = [
         replace(each, rounds=_MeasuredRounds(each.rounds.places)) if isinstance(each.rounds, StoredRounds) else each
@@ -81,23 +81,23 @@ def measured_in_passing(run: Run) -> Run:
 
 def measure_run(run: Run) -> tuple[Run, list[ExperimentFigures]]:
     """Read every round once; return the run with the outlines of its rounds, and each experiment's figures."""
-    experiments = [measure(experiment) for experiment in run.experiments if experiment.rounds]
+    experiments = [measure_experiment(experiment) for experiment in run.experiments if experiment.rounds]
     outlines = [RunExperiment(each.name, [measured.recorded for measured in each.rounds]) for each in experiments]
     return replace(run, experiments=outlines), experiments
 
 
-def measure(experiment: RunExperiment) -> ExperimentFigures:
+def measure_experiment(experiment: RunExperiment) -> ExperimentFigures:
     """Return the figures of every round without its recordings, and the title and description that it ran with."""
     stored = experiment.rounds
     already_measured = stored.by_position if isinstance(stored, _MeasuredRounds) else {}
     rounds = [
-        already_measured.get(position) or _without_recordings(figures(stored[position]))
+        already_measured.get(position) or _without_recordings(round_figures(stored[position]))
         for position in range(len(stored))
     ]
 
     definitions = [measured.journal.get("experiment") or {} for measured in rounds]
     titles = [str(definition["title"]) for definition in definitions if definition.get("title")]
-    heading = titles[0] if titles else title(experiment.name)
+    heading = titles[0] if titles else experiment_title(experiment.name)
     descriptions = (str(definition.get("description") or "").strip() for definition in definitions)
     description = next((text for text in descriptions if text not in ("", heading)), "")
     return ExperimentFigures(experiment.name, heading, description, rounds)
@@ -112,15 +112,15 @@ def _without_recordings(measured: RoundFigures) -> RoundFigures:
     return replace(measured, recorded=measured.recorded.outline(), journal=journal)
 
 
-def figures(recorded: Round) -> RoundFigures:
+def round_figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
     recorded, journal, missing = readable_parts(recorded)
-    measured = measure_round(recorded, journal, missing, class_of(recorded.led_component).kinds_of_writes)
-    failover = course(recorded, measured.recovery)
+    measured = measure_round(recorded, journal, missing, component_class(recorded.led_component).kinds_of_writes)
+    failover = failover_of(recorded, measured.recovery)
     return RoundFigures(
         **vars(measured),
-        hits=hits(recorded),
-        course=failover,
-        evidence=evidence(recorded, failover),
-        maintenance=watched(recorded),
+        triggers=triggers_of(recorded),
+        failover=failover,
+        evidence=evidence_of_round(recorded, failover),
+        maintenance=maintenance_view(recorded),
     )

@@ -20,7 +20,7 @@ from chaosblink.judgement.checkers.maintenance import maintenance_data as mainte
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import LEADER_ROLES, compare_with_final_reads
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.report.rounds.recovery import hit_stores
+from chaosblink.report.rounds.recovery import stores_with_victims
 from chaosblink.report.wording import counted
 
 _NEAR_NS = 1_000_000_000
@@ -40,12 +40,14 @@ class Loss:
     """Who acknowledged them, and how long before or after the fault."""
 
 
-def losses(recorded: Round) -> list[Loss]:
+def losses_of(recorded: Round) -> list[Loss]:
     """Return a loss for each store that lacks acknowledged writes. The round's fault must have been recorded."""
     lost_by_store = dict(_lost_writes(recorded))
     if not lost_by_store:
         return []
-    hit_components = {component: leadership_of(recorded, store) for store, component in hit_stores(recorded).items()}
+    hit_components = {
+        component: leadership_of(recorded, store) for store, component in stores_with_victims(recorded).items()
+    }
     result = []
     for store, writes in lost_by_store.items():
         is_application = store.startswith(USER_PATH_PREFIX)  # which may keep its data in any of the stores
@@ -53,15 +55,15 @@ def losses(recorded: Round) -> list[Loss]:
         unreplicated = set()
         for component, group in hit_components.items():
             if is_application or store == group.store:
-                other_causes += _other_causes(recorded, group, writes)
-                if _went_with_victim(recorded, group, writes, lost_by_store.get(group.store, [])):
+                other_causes += _describe_old_leaders_return(recorded, group, writes)
+                if _were_lost_with_victim(recorded, group, writes, lost_by_store.get(group.store, [])):
                     unreplicated.add(component)
         result.append(
             Loss(
                 store=store,
-                sentence=" ".join([_when(recorded, store, writes), *other_causes]),
+                sentence=" ".join([_describe_time_of_day(recorded, store, writes), *other_causes]),
                 unreplicated=frozenset(unreplicated),
-                story=" ".join([_story(recorded, store, writes), *other_causes]),
+                story=" ".join([_describe_who_acknowledged(recorded, store, writes), *other_causes]),
             )
         )
     return result
@@ -78,7 +80,7 @@ def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
             yield store, [op for op in written if op.id in lost_ids and store_of(op.path) == store]
 
 
-def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
+def _describe_time_of_day(recorded: Round, store: str, writes: list[Operation]) -> str:
     what = f"{counted(len(writes), 'write')} to {store.removeprefix(USER_PATH_PREFIX)}"
     if not (clock := WallClock.of_round(recorded.settings)):
         return f"Lost: {what}."
@@ -88,7 +90,7 @@ def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
     return f"Lost: {what}, acknowledged {when}."
 
 
-def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
+def _describe_who_acknowledged(recorded: Round, store: str, writes: list[Operation]) -> str:
     """Say which servers acknowledged the lost writes, and when in relation to the fault."""
     group = leadership_of(recorded, store)
     servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
@@ -119,7 +121,7 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     return f"{who} acknowledged them {when} the fault."
 
 
-def _other_causes(recorded: Round, group: StoreLeadership, writes: list[Operation]) -> Iterator[str]:
+def _describe_old_leaders_return(recorded: Round, group: StoreLeadership, writes: list[Operation]) -> Iterator[str]:
     """Yield a sentence for the writes that were lost because the old leader came back."""
     if (old := group.leader_at(recorded.fault_at)) is None:
         return
@@ -160,7 +162,7 @@ def _acknowledged_by(group: StoreLeadership, op: Operation) -> str:
     return op.server if op.server in group.answers else group.server_by_identity.get(op.server, "")
 
 
-def _went_with_victim(
+def _were_lost_with_victim(
     recorded: Round, group: StoreLeadership, writes: list[Operation], store_lost: list[Operation]
 ) -> bool:
     """Return whether most of `writes` were lost because a victim went down before it had replicated them.

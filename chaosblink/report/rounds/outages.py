@@ -22,7 +22,7 @@ from chaosblink.judgement.impact.fault import Impact
 from chaosblink.judgement.impact.service import LOGINS_AFTER_WAVE_CHECKER, OutageTime
 from chaosblink.report.rounds.figures import RoundFigures
 
-AFTER = {
+LIMIT_SUFFIXES = {
     EACH_OUTAGE_CHECKER: " at a time",
     AFTER_HEAL_CHECKER: " after the fault's end",
     LOGINS_AFTER_WAVE_CHECKER: " after a wave",
@@ -57,20 +57,22 @@ class ServiceOutage:
     def _limited_spans(self) -> Spans:
         """The interruptions that can break the limit."""
         spans = self.outage.spans
-        return [_longest(spans)] if spans and self.promised.checker == EACH_OUTAGE_CHECKER else spans
+        return [_longest_span(spans)] if spans and self.promised.checker == EACH_OUTAGE_CHECKER else spans
 
     @property
     def stages_ms(self) -> list[float]:
         """When the experiment ended its fault or added another, if it does so at a stage of the failover."""
-        return [hit.ms for hit in self.round.hits if hit.ms is not None]
+        return [hit.ms for hit in self.round.triggers if hit.ms is not None]
 
     @property
     def sentence(self) -> str:
         """The words beside its bar, such as `round 02, logins: 4.8 s (limit 12 s)`."""
         bound = self.promised.bound
-        after = AFTER.get(self.promised.checker, "")
+        after = LIMIT_SUFFIXES.get(self.promised.checker, "")
         limit = f" (limit {format_duration(bound)}{after})" if bound else ""
-        return f"{self.round.name}, {self.service}: {figure(self.outage)}{', late' if self.is_late else ''}{limit}"
+        return (
+            f"{self.round.name}, {self.service}: {format_outage(self.outage)}{', late' if self.is_late else ''}{limit}"
+        )
 
 
 def service_outages(impact: Impact[RoundFigures], rounds: Sequence[RoundFigures]) -> list[ServiceOutage]:
@@ -87,7 +89,7 @@ def service_outages(impact: Impact[RoundFigures], rounds: Sequence[RoundFigures]
     ]
 
 
-def figure(outage: Outage) -> str:
+def format_outage(outage: Outage) -> str:
     """Return `4.2 s`, `over 60 s` or `none`."""
     if not outage.ms:
         return "none" if outage.operations else "not measured"
@@ -101,7 +103,7 @@ def limit_at_ms(checker: str, bound: float | None, spans: Spans, recorded: Round
     if checker == AFTER_HEAL_CHECKER:
         return None if recorded.reverted_at is None else (recorded.reverted_at - recorded.fault_at) / 1e6 + bound
     if checker == EACH_OUTAGE_CHECKER:
-        return bound + (_longest(spans)[0] if spans else 0)
+        return bound + (_longest_span(spans)[0] if spans else 0)
     # The bound is for the sum of the interruptions, so the time between them does not use it up.
     remaining_ms = bound
     for start, end in spans[:-1]:
@@ -112,5 +114,5 @@ def limit_at_ms(checker: str, bound: float | None, spans: Spans, recorded: Round
     return last_start + remaining_ms
 
 
-def _longest(spans: Spans) -> tuple[float, float]:
+def _longest_span(spans: Spans) -> tuple[float, float]:
     return max(spans, key=lambda span: span[1] - span[0])

@@ -34,12 +34,12 @@ from chaosblink.judgement.impact.stages import (
 from chaosblink.recording.clients import unused_stock_clients
 from chaosblink.recording.traits import Traits, traits_in_event
 
-BRIEF_MS = 1000.0
+BRIEF_STAGE_MS = 1000.0
 """A stage of an outage that is shorter needs no explanation."""
 
 
 @dataclass(frozen=True, slots=True)
-class Course:
+class Failover:
     """What the recording shows about the way back to writes, in ms after the fault; None if it did not happen."""
 
     faults: int = 0
@@ -76,14 +76,14 @@ class Course:
     """How the first fault affects a server, such as whether it hangs."""
 
 
-def course(recorded: Round, stages: Recovery | None) -> Course:
+def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
     """Return the course of a round. `stages` are the steps of its recovery, as `recovery_of` times them."""
     if stages is None:
-        return Course()
+        return Failover()
     # A fault for any server names no store. If it hit exactly one leader, follow the failover of that one's component.
-    if recorded.led_component == SERVERS_KEY and len(components := _led_by_victims(recorded)) == 1:
+    if recorded.led_component == SERVERS_KEY and len(components := _components_led_by_victims(recorded)) == 1:
         narrowed = replace(recorded, settings=recorded.settings | {"led": components[0]})
-        return course(narrowed, recovery_of(narrowed))
+        return failover_of(narrowed, recovery_of(narrowed))
 
     injected = recorded.fault_events("bitten")  # the events that prove that a fault took effect
     traits = traits_in_event(injected[0])
@@ -91,18 +91,18 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     new_leader = stages.stage("new leader")
     sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
     undone_at = recorded.undone_at or recorded.reverted_at
-    return Course(
+    return Failover(
         faults=len(injected),
         planned=traits.planned,
         sudden=traits.sudden,
         leader_was_hit=sees_servers and old_leader is not None and old_leader.server in victims_of(recorded),
         restarted=old_leader is not None and old_leader.server == new_leader.who,
         leader_ms=new_leader.ms if sees_servers else None,
-        accepted_ms=_accepted_ms(recorded, new_leader),
-        followed_ms=_followed_ms(recorded, stages),
+        accepted_ms=_late_first_ack_ms(recorded, new_leader),
+        followed_ms=_new_connections_ms(recorded, stages),
         undone_ms=None if undone_at is None else ms_after(undone_at, recorded.fault_at),
         slowest_stock_client=_slowest_stock_client(recorded),
-        waits=_waits(recorded),
+        waits=_recorded_waits(recorded),
         fault=str(injected[0].data.get("fault")),
         held=recorded.undone_at is not None,
         leader=new_leader.who,
@@ -112,7 +112,7 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     )
 
 
-def _waits(recorded: Round) -> tuple[FailoverWait, ...]:
+def _recorded_waits(recorded: Round) -> tuple[FailoverWait, ...]:
     """Return the recorded waits that apply to the component that failed over; none if they cannot be read."""
     try:
         waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[FailoverWait, ...])
@@ -126,16 +126,18 @@ def _slowest_stock_client(recorded: Round) -> tuple[str, float]:
     paths = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
     # `recorded.clients` lacks the libraries that the user's applications do not use.
     clients = recorded.clients | {client.path: client for client in unused_stock_clients(recorded.applications)}
-    outages = [(client_kind_of(path), _ended_ms(outage_of(clients[path], recorded.fault_at))) for path in sorted(paths)]
+    outages = [
+        (client_kind_of(path), _ms_if_recovered(outage_of(clients[path], recorded.fault_at))) for path in sorted(paths)
+    ]
     return max(outages, key=lambda name_and_ms: name_and_ms[1], default=("", 0.0))
 
 
-def _ended_ms(outage: Outage) -> float:
+def _ms_if_recovered(outage: Outage) -> float:
     """Return an outage's length; 0 if the client never recovered."""
     return outage.ms if outage.failures.recovered else 0.0
 
 
-def _followed_ms(recorded: Round, stages: Recovery) -> float | None:
+def _new_connections_ms(recorded: Round, stages: Recovery) -> float | None:
     """Return when new connections worked again; None if they never did, or were not tried."""
     if not (fresh := recorded.clients.get(f"{recorded.store}/fresh")):
         return None
@@ -147,7 +149,7 @@ def _followed_ms(recorded: Round, stages: Recovery) -> float | None:
     return first_interruption_end or stages.stage("proxy follows").ms
 
 
-def hit_stores(recorded: Round) -> dict[str, str]:
+def stores_with_victims(recorded: Round) -> dict[str, str]:
     """Return the store under fault and every other one that has a victim, each with its component."""
     victims, stores = victims_of(recorded), {recorded.store: recorded.led_component}
     for store, roles in roles_by_store(recorded).items():
@@ -156,7 +158,7 @@ def hit_stores(recorded: Round) -> dict[str, str]:
     return stores
 
 
-def _led_by_victims(recorded: Round) -> list[str]:
+def _components_led_by_victims(recorded: Round) -> list[str]:
     """Return the components whose leader the fault has hit."""
     victims = victims_of(recorded)
     last_roles = {
@@ -169,14 +171,14 @@ def _led_by_victims(recorded: Round) -> list[str]:
     ]
 
 
-def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
+def _late_first_ack_ms(recorded: Round, leader: Stage) -> float | None:
     """Return when the new leader first acknowledged a write, if that was late and the leader itself was the cause.
 
     Otherwise the clients may simply not have reached it yet, which is the proxy's delay.
     """
     if leader.ms is None:
         return None
-    brief_ns = BRIEF_MS * 1e6
+    brief_ns = BRIEF_STAGE_MS * 1e6
     led_at = recorded.fault_at + leader.ms * 1e6
     answered = [op for op in recorded.all_writes if op.server == leader.who and op.end > led_at]
     first_ack = min((op.end for op in answered if op.outcome == "ok"), default=0)

@@ -13,18 +13,18 @@ from dataclasses import dataclass
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.wording import in_rounds
 
-MOMENTS = {
+_STAGE_WORDS = {
     "detected": "when the failure was detected",
     "promoting": "while a candidate was being promoted",
     "first-write": "at the new leader's first write",
     "rejoining": "while the old leader rejoined",
     "elapsed": "after a set time",
 }
-ACTIONS = {"revert": "the fault ended", "kill": "a server was killed"}
+_ACTION_WORDS = {"revert": "the fault ended", "kill": "a server was killed"}
 
 
 @dataclass(frozen=True, slots=True)
-class Hit:
+class Trigger:
     """A stage that was seen `ms` after the fault, and what the experiment did then; `evidence` is a server's text."""
 
     stage: str
@@ -42,15 +42,15 @@ class Hit:
     @property
     def moment(self) -> str:
         """The stage in words, as the end of a sentence."""
-        return MOMENTS.get(self.stage, f"at the stage {self.stage}")
+        return _STAGE_WORDS.get(self.stage, f"at the stage {self.stage}")
 
     @property
     def action(self) -> str:
         """What happened at the stage, as the start of a sentence."""
-        return ACTIONS.get(self.then, f"a second fault ({self.then}) began")
+        return _ACTION_WORDS.get(self.then, f"a second fault ({self.then}) began")
 
 
-def hits(recorded: Round) -> list[Hit]:
+def triggers_of(recorded: Round) -> list[Trigger]:
     """Return the stages in a round's timeline, in order of time."""
     stages = []
     for event in sorted((each for each in recorded.events if each.kind == "stage"), key=lambda each: each.at):
@@ -58,7 +58,7 @@ def hits(recorded: Round) -> list[Hit]:
         victims = event.data.get("victims")
         reaction = event.data.get("reaction_ms")
         stages.append(
-            Hit(
+            Trigger(
                 ms=None if recorded.t0 is None else (event.at - recorded.t0) / 1e6,
                 victims=[str(each) for each in victims] if isinstance(victims, list) else [],
                 reaction_ms=reaction if isinstance(reaction, int | float) else None,
@@ -68,7 +68,7 @@ def hits(recorded: Round) -> list[Hit]:
     return stages
 
 
-def sentences(rounds: Sequence[Sequence[Hit]]) -> list[str]:
+def describe_triggers(rounds: Sequence[Sequence[Trigger]]) -> list[str]:
     """Say what happened at which stage, and in how many of the rounds."""
     seen = Counter[str]()
     for round_hits in rounds:

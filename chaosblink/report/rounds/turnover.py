@@ -24,25 +24,25 @@ from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.traits import traits_in_event
 from chaosblink.report.wording import counted
 
-_SOON_NS = 2_000_000_000
+_SOON_AFTER_NS = 2_000_000_000
 """A login that begins within this time after a server's change may have suffered from it."""
-_UNDER_WAY_NS = 1_000_000_000
+_ALREADY_STUCK_NS = 1_000_000_000
 """A login that began more than this time before a change was already stuck."""
 _OBSERVER_LAG_NS = 200_000_000
 """The observer may see a change this much later than a proxy does."""
 _MAX_CAUSES = 2
 """The most changes that are named as causes."""
-_RETURNED, _JOINED, _LEFT, _TOLD = "returned", "joined", "left", "was told to leave"
-_FOR_ARRIVAL = (
+_RETURNED, _JOINED, _LEFT, _TOLD_TO_LEAVE = "returned", "joined", "left", "was told to leave"
+_ADVICE_ON_ARRIVAL = (
     "Check that a server gets requests only once it can serve all of them: its health check may pass too early."
 )
-_FOR_DEPARTURE = (
+_ADVICE_ON_DEPARTURE = (
     "Check that a server is taken out of service before it stops, and that requests to a dead one are sent to another."
 )
 
 
-class _Change(NamedTuple):
-    """A server that arrived or left. `verb` is _RETURNED, _JOINED, _LEFT or _TOLD."""
+class _ServerChange(NamedTuple):
+    """A server that arrived or left. `verb` is _RETURNED, _JOINED, _LEFT or _TOLD_TO_LEAVE."""
 
     at: int
     server: str
@@ -73,35 +73,35 @@ def failed_logins(recorded: Round) -> FailedLogins | None:
     if len(explained) >= len(failed) / 2 or last in explained:
         with_failures = [change for change, operations in by_change.items() if operations]
         causes = sorted(with_failures, key=lambda change: -len(by_change[change]))[:_MAX_CAUSES]
-    steps = (_FOR_ARRIVAL if change.verb in (_RETURNED, _JOINED) else _FOR_DEPARTURE for change in causes)
+    steps = (_ADVICE_ON_ARRIVAL if change.verb in (_RETURNED, _JOINED) else _ADVICE_ON_DEPARTURE for change in causes)
     return FailedLogins(
         start_ms=(min(op.start for op in failed) - t0) / 1e6,
         end_ms=(max(op.end for op in failed) - t0) / 1e6,
-        causes=[_sentence(change, by_change[change], t0) for change in sorted(causes)],
+        causes=[_describe_failures(change, by_change[change], t0) for change in sorted(causes)],
         next_step=" ".join(dict.fromkeys(steps)),
     )
 
 
-def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_Change, list[Operation]]]:
+def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_ServerChange, list[Operation]]]:
     """Return all failed logins, and for each change those that it may have caused.
 
     An unbroken series of failures belongs to the latest change that its first failure closely follows.
     """
     latest_first = sorted(_changes_while_served(recorded), reverse=True)
     failed: list[Operation] = []
-    by_change: dict[_Change, list[Operation]] = {}
+    by_change: dict[_ServerChange, list[Operation]] = {}
     for client in recorded.clients_for(PATH):
         counted_ids = {id(op) for op in count_logins(recorded, client.path).failed if op.end > recorded.fault_at}
         for series in split_by_outcome(client.operations):
             if not (failures := [op for op in series if id(op) in counted_ids]):
                 continue
             failed += failures
-            if change := next((change for change in latest_first if _follows(series[0], change)), None):
-                by_change.setdefault(change, []).extend(op for op in failures if _follows(op, change))
+            if change := next((change for change in latest_first if _is_close_to(series[0], change)), None):
+                by_change.setdefault(change, []).extend(op for op in failures if _is_close_to(op, change))
     return failed, by_change
 
 
-def _changes_while_served(recorded: Round) -> Iterator[_Change]:
+def _changes_while_served(recorded: Round) -> Iterator[_ServerChange]:
     """Yield the changes at which logins worked. A server that returns in the middle of an outage has not caused it."""
     t0 = recorded.fault_at
     prober = recorded.clients_for(PATH)[0]
@@ -111,9 +111,9 @@ def _changes_while_served(recorded: Round) -> Iterator[_Change]:
     failover_end = None
     if outages:
         first_start, first_end = outages[0]
-        if first_start <= t0 + _SOON_NS and any(_was_leader(recorded, victim) for victim in victims_of(recorded)):
+        if first_start <= t0 + _SOON_AFTER_NS and any(_was_leader(recorded, victim) for victim in victims_of(recorded)):
             failover_end = first_end
-    for change in _changes(recorded):
+    for change in _server_changes(recorded):
         # What restarts during a failover, such as a proxy, is part of that failover.
         if failover_end is not None and change.at < failover_end:
             continue
@@ -125,12 +125,12 @@ def _changes_while_served(recorded: Round) -> Iterator[_Change]:
             yield change
 
 
-def _follows(op: Operation, change: _Change) -> bool:
+def _is_close_to(op: Operation, change: _ServerChange) -> bool:
     """Return whether a login was close enough to a change to have suffered from it."""
-    return op.end >= change.at - _OBSERVER_LAG_NS and -_UNDER_WAY_NS <= op.start - change.at <= _SOON_NS
+    return op.end >= change.at - _OBSERVER_LAG_NS and -_ALREADY_STUCK_NS <= op.start - change.at <= _SOON_AFTER_NS
 
 
-def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
+def _describe_failures(change: _ServerChange, failed: list[Operation], t0: int) -> str:
     """Say how many logins failed how soon after a change."""
     kinds = Counter("background request" if op.path == LOCUST_PATH else "login" for op in failed)
     what = " and ".join(counted(count, kind) for kind, count in kinds.items())
@@ -139,7 +139,7 @@ def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
     return f"{what} failed within {within} after {change.server} {change.verb}{when}."
 
 
-def _changes(recorded: Round) -> Iterator[_Change]:
+def _server_changes(recorded: Round) -> Iterator[_ServerChange]:
     """Yield each server's departures and returns. A leader's departure is left out: the failover explains that."""
     roles_by_server: dict[str, list[Event]] = {}
     for event in (each for each in recorded.events if each.kind == "role"):
@@ -147,7 +147,7 @@ def _changes(recorded: Round) -> Iterator[_Change]:
     t0 = recorded.fault_at
     victims = victims_of(recorded)
     for server, events in roles_by_server.items():
-        yield from (each for each in _observed(server, events, t0, server in victims) if each.at >= t0)
+        yield from (each for each in _changes_in_role_events(server, events, t0, server in victims) if each.at >= t0)
 
     # If the fault takes its victims away, we know when they left. Kubernetes tells a pod before it removes it.
     removes = traits_in_event(recorded.fault_events("bitten")[0]).removes
@@ -155,9 +155,9 @@ def _changes(recorded: Round) -> Iterator[_Change]:
         return
     for server in victims:
         if not _was_leader(recorded, server):
-            yield _Change(t0, server, _TOLD if removes == "pod" else _LEFT)
+            yield _ServerChange(t0, server, _TOLD_TO_LEAVE if removes == "pod" else _LEFT)
         if server not in roles_by_server and recorded.reverted_at:  # the observer does not ask every kind of server
-            yield _Change(recorded.reverted_at, server, _RETURNED)
+            yield _ServerChange(recorded.reverted_at, server, _RETURNED)
 
 
 def _was_leader(recorded: Round, server: str) -> bool:
@@ -166,7 +166,7 @@ def _was_leader(recorded: Round, server: str) -> bool:
     return any(each.get("instance") == server and each.get("role") in LEADER_ROLES for each in before)
 
 
-def _observed(server: str, events: list[Event], t0: int, is_victim: bool) -> Iterator[_Change]:
+def _changes_in_role_events(server: str, events: list[Event], t0: int, is_victim: bool) -> Iterator[_ServerChange]:
     """Yield the changes in a server's answers. A bystander that only answers late has not left."""
     is_new_server = events[0].at > t0 and not is_victim
     arrival = _JOINED if is_new_server else _RETURNED
@@ -174,10 +174,10 @@ def _observed(server: str, events: list[Event], t0: int, is_victim: bool) -> Ite
     for event in events:
         if reported_role := event.data.get("role"):
             if not role:
-                yield _Change(event.at, server, arrival)
+                yield _ServerChange(event.at, server, arrival)
             role = reported_role
             arrival = _RETURNED
         elif role and (event.data.get("down") or (is_victim and event.at > t0)):
             if role not in LEADER_ROLES:
-                yield _Change(event.at, server, _LEFT)
+                yield _ServerChange(event.at, server, _LEFT)
             role = ""

@@ -24,7 +24,7 @@ from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.system import environment
 from chaosblink.system.locations import RUNS_FOLDER
@@ -111,7 +111,7 @@ def run(
         made.install()
         faults.allow_chaos(kind, file)
         try:
-            return faults.run_experiments(kind, file, options, say, Earlier())[1]
+            return faults.run_experiments(kind, file, options, say, EarlierRuns())[1]
         except PlatformError as error:
             click.echo(error, err=True)
             return []

@@ -16,10 +16,11 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact import served
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording.clients import build_clients
 from chaosblink.report import highest_load, stated_load
-from chaosblink.report.highest_load import Search, Step
+from chaosblink.report.highest_load import LoadSearch, LoadStep
+from chaosblink.report.highest_load_page import write_search
 from chaosblink.runs import capacity, load_search, rate_choice, rates, run_and_report
 from chaosblink.runs.rates_wording import load_in_words
 
@@ -30,13 +31,13 @@ COSTS = {"login": rates.PathCost(200, 20), CART: rates.PathCost(200, 5)}
 @pytest.mark.parametrize("text", ["", "0", "-5", "nan", "0%", "101%", "5001", "much"])
 def test_an_unusable_load_is_refused_before_the_run(text: str) -> None:
     with pytest.raises(PlatformError, match="--load takes 2 to 5000"):
-        run_and_report.check_options(Options(load=text), Earlier())
+        run_and_report.check_options(Options(load=text), EarlierRuns())
 
 
 @pytest.mark.parametrize("options", [Options(), Options(("a", "b")), Options(("a",), load="5")])
 def test_a_search_needs_one_experiment_and_no_load(options: Options) -> None:
     with pytest.raises(PlatformError, match="--find-load"):
-        run_and_report.check_options(replace(options, find_load=True), Earlier())
+        run_and_report.check_options(replace(options, find_load=True), EarlierRuns())
 
 
 def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
@@ -77,11 +78,11 @@ def test_the_capacity_is_close_to_any_limit_on_connections() -> None:
 def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
     tried = []
 
-    def step(load: float) -> Step:
+    def step(load: float) -> LoadStep:
         tried.append(load)
         if len(tried) == 1 or load == 120:
-            return Step(load, "unknown", None, injected=False)
-        return Step(load, "pass" if load <= 100 else "fail", 5)
+            return LoadStep(load, "unknown", None, injected=False)
+        return LoadStep(load, "pass" if load <= 100 else "fail", 5)
 
     assert [each.verdict for each in load_search.bisection(160, step)] == ["pass", "unknown", "pass", "fail"]
     assert tried == [80, 80, 120, 120, 100, 110]
@@ -97,26 +98,28 @@ def test_people_whom_the_generator_left_out_are_not_blamed_on_the_platform() -> 
     recorded = Round("kill", 1, Path(), events=[Event(5, "fault", {"event": "bitten"})])
     became = [("in", 1), ("in", 2), ("gave up", 3), ("crowded", 0), ("behind", 0)]
     recorded.arrivals = [Arrival(1, 2, "in", 1, 9), *(Arrival(6, 7, *each, 9) for each in became)]
-    said = stated_load.of_people([served.count_people_by_outcome(recorded)])
+    said = stated_load.describe_people([served.count_people_by_outcome(recorded)])
     assert said.startswith("Of 4 people who came to log in, 2 never got in; 1 had to retry or wait over 5 s.")
     assert said.endswith("fell behind and left out 1 of the planned people.")
-    assert stated_load.of_people([Counter()]) == ""
+    assert stated_load.describe_people([Counter()]) == ""
 
 
-def searched(limit: float, verdict: str = "fail", unwell: str = "") -> Search:
-    def step(load: float) -> Step:
-        return Step(load, "pass", load / 10, 15) if load <= limit else Step(load, verdict, None, 15, unwell=unwell)
+def searched(limit: float, verdict: str = "fail", unwell: str = "") -> LoadSearch:
+    def step(load: float) -> LoadStep:
+        return (
+            LoadStep(load, "pass", load / 10, 15) if load <= limit else LoadStep(load, verdict, None, 15, unwell=unwell)
+        )
 
-    return Search("kill", "<b>A kill", 160, 2, True, list(load_search.bisection(160, step)), finished=True)
+    return LoadSearch("kill", "<b>A kill", 160, 2, True, list(load_search.bisection(160, step)), finished=True)
 
 
 def test_the_search_closes_in_on_the_limit_and_draws_it(tmp_path: Path) -> None:
     found = searched(115)
     assert [each.load for each in found.steps] == [80, 120, 100, 110]
-    page = highest_load.write(tmp_path, found).read_text()
+    page = write_search(tmp_path, found).read_text()
     assert "within 11 s at up to 110. At 120, it did not recover until the load was taken away." in page
     assert all(text in page for text in ("promised: 15 s", "shared its 2 cores", "&lt;b&gt;A kill"))
-    assert highest_load.read(tmp_path) == found
+    assert highest_load.read_search(tmp_path) == found
     assert found.succeeded
 
 
@@ -128,4 +131,4 @@ def test_a_platform_that_stays_unwell_ends_the_search_and_fails_it() -> None:
 
 def test_a_release_is_worse_only_if_it_fails_at_a_load_that_survived_before() -> None:
     later = [searched(50), searched(50, "not timed"), searched(115), searched(150)]
-    assert [highest_load.compared(searched(115), each)[1] for each in later] == [True, False, False, False]
+    assert [highest_load.compare_searches(searched(115), each)[1] for each in later] == [True, False, False, False]

@@ -19,6 +19,7 @@ from chaosblink.recording.files import HISTORY
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.round_rules import CURRENT_RELEASE, RoundRules
 from chaosblink.report.graphs import chart_round
+from chaosblink.report.graphs.time_series import time_axis_of
 from tests.support.recordings.late_times import (
     BACK,
     EXPERIMENT,
@@ -332,9 +333,9 @@ def test_a_round_is_repeated_if_our_clients_could_have_missed_a_breach(about, aw
 
 def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:
     made = recorded(machine((10, 20)), ("fail", 3))
-    view = chart_round.window(made, None)
+    view = time_axis_of(made, None)
     assert view
-    figure = chart_round.machine(made, view)
+    figure = chart_round.slowness_graph(made, view)
     assert figure
     assert "from 10.0 to 24.8 s" in figure.note
     assert "Work took up to 3.8 times as long" in figure.wide

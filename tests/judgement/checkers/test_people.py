@@ -14,7 +14,7 @@ from chaosblink.judgement.verdicts import judge
 from chaosblink.recording.files import ARRIVALS
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.round_folder import load
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.rounds.figures import round_figures
 from chaosblink.runs import evidence
 from tests.support import answers
 from tests.support.synthetic_run import build
@@ -161,7 +161,7 @@ def test_service_between_two_failures_excuses_no_person(recorded):
 
 def remarks(*rounds):
     kept = a_verdict({"verdict": "pass"}, SimpleNamespace(checker="people", arguments={}))
-    return answers.logins([kept], [*map(figures, rounds)]).remarks
+    return answers.logins([kept], [*map(round_figures, rounds)]).remarks
 
 
 def test_the_row_says_that_an_outage_excused_people(recorded):

@@ -18,8 +18,7 @@ from chaosblink.recording.files import TIMELINE
 from chaosblink.recording.readiness import Readiness, Size, from_json
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
-from chaosblink.report.overview.scope import OFFERED
-from chaosblink.report.overview.scope import of as scope_of
+from chaosblink.report.overview.scope import EXPERIMENTS_OFFERED_KEY, scope_of
 from chaosblink.runs import readiness
 from tests.support.recordings.readiness import a_round, reading
 
@@ -114,7 +113,7 @@ def test_a_combined_run_tells_the_largest_size_of_its_platforms():
 
 
 def test_the_report_says_what_it_looked_at():
-    run = Run(Path(), {"target": "processes/shop", OFFERED: 20}, experiments=[RunExperiment("kill")])
+    run = Run(Path(), {"target": "processes/shop", EXPERIMENTS_OFFERED_KEY: 20}, experiments=[RunExperiment("kill")])
     before, after = (reading(FAIL, postgresql=Size(size), vault=None) for size in (550_000_000, 1_200_000_000))
     scope = scope_of(run, [a_round(before, after)])
     assert scope.warnings == ["Warning: redis: saving fails; free the disk (rule redis-saves)."]

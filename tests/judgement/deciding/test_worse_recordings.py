@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
 from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances
 from chaosblink.recording.files import CIRCUMSTANCES, PROMISES
@@ -61,7 +61,7 @@ def exit_codes(folder, sound, looser, quick):
     `quick` leaves out the baseline and the looser promises, which both read the recording again.
     """
     facts = json.loads((folder / "run.json").read_text())
-    second, baseline = decide(sound), None if quick else Earlier(snapshot_of(sound), few_rounds=True)
+    second, baseline = decide(sound), None if quick else EarlierRuns(snapshot_of(sound), few_rounds=True)
     for asked in [None] if quick else [None, looser]:
         if asked:
             run_promises.judge_by_other_promises(folder, asked)

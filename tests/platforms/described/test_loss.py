@@ -8,7 +8,7 @@ import pytest
 from chaosblink.history import FinalRead, Operation, append_records
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import get_checker
-from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.recording.round_folder import load
 from tests.support.advice import advice_on
 from tests.support.described.promises import promised
@@ -72,8 +72,8 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
     lost = Operation("postgresql/fresh", "insert", "gone", *times, "ok")
     refused = replace(lost, id="refused", end=recorded.fault_at + MS, outcome="fail", said="<b>no")
     append_records(recorded.folder / "history.jsonl", [lost, refused])
-    page = publish(run).read_text()
-    print_table(run)
+    page = judge_and_report(run).read_text()
+    print_run_summary(run)
     assert json.loads((run / "summary.json").read_text())["faults"][0]["broken"][0]["lost_data"]
     assert "Settings, read from the servers" in page
     assert "Lost: 1 write to postgresql" in page

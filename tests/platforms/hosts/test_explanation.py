@@ -19,7 +19,7 @@ needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs
 def explained(folder, content, experiment):
     """Run a round, and return the stages of the sentence that the terminal and the page show."""
     done, run, _ = one_round(written(folder, content), experiment, "--verbose")
-    [fault] = summary.read(run).faults
+    [fault] = summary.read_summary(run).faults
     print(fault.explanation or done.stdout)
     assert fault.explanation
     assert fault.explanation in " ".join(done.stdout.split())

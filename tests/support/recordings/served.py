@@ -7,7 +7,7 @@ from pathlib import Path
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording import traits
-from chaosblink.report.rounds.figures import figures
+from chaosblink.report.rounds.figures import round_figures
 
 SECOND, MS = 10**9, 10**6
 T0 = 100 * SECOND
@@ -22,7 +22,7 @@ def a_round(login_ms=50, locust_fails=False, roles=()):
     ]
     load = [{"start": at, "end": at + 9 * MS, "ok": at < T0 or not locust_fails} for at in STARTS]
     events = sorted([Event(T0, "fault", {"event": "bitten"}), *roles], key=lambda event: event.at)
-    return figures(Round("any", 1, Path("round-01"), SETTINGS, logins, events, load=load))
+    return round_figures(Round("any", 1, Path("round-01"), SETTINGS, logins, events, load=load))
 
 
 def after_a_kill(victims, **settings):
@@ -35,4 +35,4 @@ def after_a_kill(victims, **settings):
     events = [Event(T0, "fault", {"event": "bitten", "fault": "kill", "victims": servers[:victims]})]
     reads = [FinalRead("vault", server, "standby", 0, []) for server in servers]
     about = {"component": "vault", "paths": {path: {"interval_ms": 200}}, **settings}
-    return figures(Round("any", 1, Path("round-01"), about, writes, traits.add_missing_traits(events), reads))
+    return round_figures(Round("any", 1, Path("round-01"), about, writes, traits.add_missing_traits(events), reads))

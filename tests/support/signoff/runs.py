@@ -47,7 +47,7 @@ def _quick_reports(tmp_path_factory):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(promises, "read", read_once)
-        patch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
+        patch.setattr("chaosblink.report.experiment_view._round_in_full", lambda _: None)
         patch.setattr("tempfile.tempdir", str(tmp_path_factory.mktemp("temporary")))
         patch.delenv("SSH_AUTH_SOCK", raising=False)
         yield

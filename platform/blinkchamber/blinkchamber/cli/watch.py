@@ -29,7 +29,7 @@ from chaosblink.observer.watches import RolePollers
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed, Tokens
 from chaosblink.products.identity.login_path import log_in, seeded_people
-from chaosblink.report.terminal import is_live
+from chaosblink.report.progress import is_live
 from chaosblink.runs import specs
 
 ROLES_HZ = 2.0

@@ -28,7 +28,7 @@ from blinkchamber.runs.suites import INTERRUPTED_EXIT_CODE, run_pytest
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording import circumstances, plan_facts, run_facts
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import Verdict
@@ -98,7 +98,7 @@ def run_conformance(
             suite_results.remember_latest(name, "conformance", folder)
             if into and (folder / CONFORMANCE).exists():
                 suite_results.store(into, suite_results.read_verdicts(folder / CONFORMANCE))
-                click.echo(f"report: {publish(into)}")
+                click.echo(f"report: {judge_and_report(into)}")
                 code = code or decide(into).code
         return code
     with ExitStack() as held:
@@ -178,7 +178,7 @@ def _run_and_report(
         run_facts.update(folder, {"duration_s": round(time.monotonic() - began, 1)})
         if kind == "procedures":
             suite_results.remember_latest(target.name, kind, folder)
-    page = publish(folder)
+    page = judge_and_report(folder)
     _print_verdicts(verdicts)
     click.echo(f"report: {page}")
     return decide(folder).code

@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from blinkchamber.load.steps import KNEE_FILE
-from chaosblink.report import conditions
-from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
+from chaosblink.report.graphs.canvas import WIDE_PX, Canvas, Graph, Scale, Style, is_number, render_graph
+from chaosblink.report.json_text import flatten_json, format_time
 from chaosblink.report.page import write_page
 from chaosblink.system import text_files
 
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")
 """The figures that every step must have for the chart of logins, and for that of latency."""
-LINE_STYLES = (Look("ok"), Look("line4", "5 3"))
+LINE_STYLES = (Style("ok"), Style("line4", "5 3"))
 """Colour and dashes of a chart's two lines."""
 HEADROOM = 1.15
 """Leaves room for the knee's name above the lines."""
@@ -35,7 +35,7 @@ def missing_figures(steps: Sequence[Step], needs: Sequence[str]) -> list[str]:
     ]
 
 
-def logins_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
+def logins_chart(steps: Sequence[Step], knee_users: int | None) -> Graph | None:
     """Draw the logins per second that the users offered and achieved; None if a step lacks a figure.
 
     Users wait for each answer, so what they offer depends on the platform. "Offered" assumes that each user stays as
@@ -55,7 +55,7 @@ def logins_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | None
     return _two_line_chart("Logins offered and achieved", steps, series, knee_users, note)
 
 
-def latency_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
+def latency_chart(steps: Sequence[Step], knee_users: int | None) -> Graph | None:
     """Draw the median and 95th percentile of all requests of each step; None when a step lacks a figure."""
     if not steps or missing_figures(steps, LATENCY_NEEDS):
         return None
@@ -66,7 +66,7 @@ def latency_chart(steps: Sequence[Step], knee_users: int | None) -> Figure | Non
 
 def _two_line_chart(
     title: str, steps: Sequence[Step], series: dict[str, list[float]], knee_users: int | None, note: str
-) -> Figure:
+) -> Graph:
     """Draw two series over the users, and a line at the knee with its name on the side that has room."""
     users = [step["users"] for step in steps]
     looks = dict(zip(series, LINE_STYLES, strict=True))
@@ -74,7 +74,7 @@ def _two_line_chart(
 
     def draw(canvas: Canvas) -> None:
         canvas.legend(looks)
-        top, bottom = canvas.take(220 if canvas.width == WIDE else 180)  # the plot's height in pixels
+        top, bottom = canvas.reserve_height(220 if canvas.width == WIDE_PX else 180)  # the plot's height in pixels
         highest = max(max(values) for values in series.values())
         # A scale maps a range of values (its first two arguments) to a range of pixels.
         x = Scale(0, max(users) * 1.03, 44, canvas.right)
@@ -84,16 +84,16 @@ def _two_line_chart(
         for name, look in looks.items():
             points = [(x(at), y(value)) for at, value in zip(users, series[name], strict=True)]
             canvas.line(points, look, 1.8)
-            canvas.marks(points, Look(look.colour, shape="diamond"))
+            canvas.marks(points, Style(look.colour, shape="diamond"))
         if knee_users is not None:
-            canvas.line([(x(knee_users), top), (x(knee_users), bottom)], Look("fail", "5 3"), 1.4)
+            canvas.line([(x(knee_users), top), (x(knee_users), bottom)], Style("fail", "5 3"), 1.4)
             shift, anchor = (-5, "end") if knee_users > x.high / 2 else (5, "start")
             canvas.text(x(knee_users) + shift, top + 11, knee, "fail", anchor)
 
     for_screen_readers = [
         f"{at} users: {name} {value:,.1f}" for name in series for at, value in zip(users, series[name], strict=True)
     ]
-    return chart(title, "; ".join([*for_screen_readers, knee]), draw, note)
+    return render_graph(title, "; ".join([*for_screen_readers, knee]), draw, note)
 
 
 NOT_TOLD = "not told"
@@ -155,8 +155,8 @@ def _template_variables(result: Json, folder: str) -> dict[str, Any]:
         "rows": [[_formatted(step, key, shape) for _, _, key, shape in COLUMNS] for step in steps],
         "operations": _rows_by_request(steps),
         "limit": _bottleneck_sentence(result, knee_step),
-        "conditions": conditions.pairs({key: result[key] for key in result if key not in ("steps", "knee", "wall")}),
-        "when": conditions.moment(result.get("wall")),
+        "conditions": flatten_json({key: result[key] for key in result if key not in ("steps", "knee", "wall")}),
+        "when": format_time(result.get("wall")),
         "folder": folder,
     }
 
@@ -189,7 +189,7 @@ def _conditions_summary(result: Json) -> list[tuple[str, str]]:
     mix = result.get("mix") if isinstance(result.get("mix"), dict) else {}
     named = {
         "Target": result.get("target"),
-        "When": conditions.moment(result.get("wall")),
+        "When": format_time(result.get("wall")),
         "Cores of the machine": result.get("cores"),
         "Identity": result.get("identity"),
         "Mix": (mix or {}).get("name"),

@@ -24,7 +24,7 @@ from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import agent_placement, described_rights
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording import traits
 from chaosblink.runs import from_file, from_job
 from chaosblink.system.schemas import did_you_mean
@@ -84,7 +84,7 @@ def run_experiments(
     file: Path,
     options: Options,
     progress: Progress,
-    earlier: Earlier,
+    earlier: EarlierRuns,
     amend: Callable[[list[Path]], None] = lambda _: None,
     repeat_with: str = "",
 ) -> tuple[int, list[Path]]:

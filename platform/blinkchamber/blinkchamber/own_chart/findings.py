@@ -17,7 +17,7 @@ from pathlib import Path
 from blinkchamber.runs import suite_results
 from chaosblink.cli import conformance_command
 from chaosblink.conformance.charts import identity
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import RUN
 from chaosblink.recording.rule_results import FAIL, UNKNOWN
 from chaosblink.report.readiness import ConformanceReport
@@ -65,7 +65,7 @@ class ReportAdditions:
             facts = text_files.read_json(folder / RUN)
             facts["warnings"] = [*facts.get("warnings", []), *self.warnings]
             text_files.write_text(folder / RUN, json.dumps(facts, indent=1) + "\n")
-            publish(folder)
+            judge_and_report(folder)
 
     def _store_rules(self, folder: Path) -> None:
         """Store a verdict for each rule. Without any, the run fails."""

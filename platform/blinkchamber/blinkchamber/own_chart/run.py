@@ -31,8 +31,8 @@ from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.file.platform_file import LOCUSTFILE
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.publish.earlier import Earlier
-from chaosblink.publish.outputs import print_table
+from chaosblink.publish.earlier import EarlierRuns
+from chaosblink.publish.outputs import print_run_summary
 from chaosblink.recording.rule_results import OFF
 from chaosblink.runs import locustfiles, run_folder
 from chaosblink.runs.run_and_report import check_options
@@ -42,7 +42,7 @@ from chaosblink.system.state import write_private
 
 
 def install_and_test(
-    request: InstallRequest, options: Options, earlier: Earlier, keep: bool, progress: Progress, existing: str = ""
+    request: InstallRequest, options: Options, earlier: EarlierRuns, keep: bool, progress: Progress, existing: str = ""
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
     options = options.settled()  # chooses a seed, if there is none
@@ -86,7 +86,7 @@ def install_and_test(
             if code:
                 installed.save_logs()
     if folders:  # any further one is the repetition for --confirm
-        print_table(folders[0])
+        print_run_summary(folders[0])
         run_folder.write_and_print_report(folders[0])
     return code
 
@@ -131,7 +131,7 @@ def _check_and_run_experiments(
     chart: identity.ChartIdentity,
     file: Path,
     options: Options,
-    earlier: Earlier,
+    earlier: EarlierRuns,
     progress: Progress,
 ) -> tuple[int, list[Path]]:
     """Apply the conformance rules and run the experiments; return the exit code and the run folders."""

@@ -27,7 +27,7 @@ from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, STAGE_TIMEOUT_S
 from chaosblink.judgement.checkers.server_copies import LEADER_ROLES
 from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.outputs import publish
+from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
@@ -203,7 +203,7 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     replaced = old_leader not in leaders if leaders else None
     outcome = Outcome(attempt, verdicts, replaced, folder)
     if outcome.finds:
-        publish(folder)
+        judge_and_report(folder)
     else:
         shutil.rmtree(folder)
     return outcome

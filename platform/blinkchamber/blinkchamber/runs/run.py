@@ -21,8 +21,8 @@ from chaosblink.experiments.options import Options
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.publish.earlier import Earlier
-from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.earlier import EarlierRuns
+from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.runs import run_folder
 from chaosblink.runs.run import Progress
 from chaosblink.runs.run_and_report import check_options, finish_downloaded_run, run_experiments
@@ -36,7 +36,7 @@ def run(
     keep: bool,
     overrides: tuple[str, ...],
     progress: Progress,
-    earlier: Earlier | None = None,
+    earlier: EarlierRuns | None = None,
     afterwards: Callable[[Target, Path], None] | None = None,
     include: tuple[str, ...] = (),
 ) -> int:
@@ -47,7 +47,7 @@ def run(
     whose latest results join the report.
     """
     options = options.settled()  # chooses a seed, if there is none
-    earlier = earlier or Earlier()
+    earlier = earlier or EarlierRuns()
     check_options(options, earlier)
     if include and options.find_load:
         raise PlatformError("--find-load makes several runs: leave out --include")
@@ -86,14 +86,14 @@ def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
 
 
-def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: Earlier, progress: Progress) -> int:
+def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: EarlierRuns, progress: Progress) -> int:
     """Write the report of a cluster's run again with these results, print it, and return its exit code."""
     first, *repeats = sorted(folders)  # --confirm repeats failed experiments in a second folder
     progress(f"adding {' and '.join(results)} to the report")
     suite_results.move_into(first, results)
-    publish(first, earlier)
+    judge_and_report(first, earlier)
     finish_downloaded_run(0, repeats, replace(earlier, baseline=None))
-    print_table(first)
+    print_run_summary(first)
     run_folder.write_and_print_report(first)
     return decide(first).code
 

@@ -1,0 +1,97 @@
+"""Works out the scope of a signature: what the run tested, in how many rounds (repetitions), and under which load.
+
+The scope is signed with the decision, so that `chaosblink verify` can later require any of it. A verdict is the result
+of one promise (an assertion) in one experiment. Conformance tests count as the experiment SUITES.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink.recording.files import ROUND, read_object
+from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.recording.run_facts import CHART, IMAGES
+from chaosblink.recording.snapshot import lowest_rate_in_words
+from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
+from chaosblink.report.conditions import tested_phrase
+from chaosblink.report.json_text import flatten_json
+from chaosblink.signoff.signature import SignedScope
+
+_LOAD_IS_SENT = "recording-counts"
+"""The promise that is kept only if the stated load was sent."""
+_MAX_SKIPPED_SHARE = 0.1
+"""A signature rests on conformance only if at most this share of the tests that apply was not run."""
+
+
+def scope_of_verdicts(verdicts: list[Verdict]) -> SignedScope:
+    """Return the experiments that a signature can rest on, and the promises without a result."""
+    ran = {each.experiment for each in verdicts if each.experiment and each.verdict not in (NOT_RUN, UNKNOWN)}
+    conformance = [each.verdict for each in verdicts if each.is_conformance and not each.is_for_other_platforms]
+    if conformance.count(NOT_RUN) > _MAX_SKIPPED_SHARE * len(conformance):
+        ran.discard(CONFORMANCE_LABEL)
+    load_was_sent = {each.experiment for each in verdicts if each.promise == _LOAD_IS_SENT and each.verdict == PASS}
+    return SignedScope(
+        experiments=sorted(ran),
+        not_run=_keys_by_reason(verdicts, NOT_RUN),
+        not_timed=_keys_by_reason(verdicts, NOT_TIMED),
+        unproven_loads=sorted(ran - load_was_sent),
+    )
+
+
+def _keys_by_reason(verdicts: list[Verdict], word: str) -> dict[str, list[str]]:
+    """Group the `experiment/promise` keys of the verdicts with this word by their reason."""
+    keys: dict[str, list[str]] = {}
+    for verdict in verdicts:
+        if verdict.verdict == word:
+            keys.setdefault(verdict.why or "no reason was given", []).append(verdict.key)
+    return keys
+
+
+def with_recorded_facts(scope: SignedScope, folder: Path) -> SignedScope:
+    """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
+    run = read_run(folder)
+    rounds, loads, rates = {}, {}, {}
+    for name in (each.name for each in run.experiments if each.name in scope.experiments):
+        all_rounds = [read_object(file, problems={}) for file in sorted((folder / name).glob(f"round-*/{ROUND}"))]
+        ended = [facts for facts in all_rounds if facts and not facts.get("ended_early")]
+        # Retries do not count. Counting distinct start times also leaves out copies of a round's folder.
+        starts = {facts.get("monotonic_ns", index) for index, facts in enumerate(ended) if not facts.get("repeats")}
+        rounds[name] = len(starts)
+        loads[name] = ", then ".join(dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load")))
+        # `offered` has the requests a second. Without it, they are parsed from the words of `load`.
+        per_second = [facts.get("offered") or lowest_rate_in_words(str(facts.get("load"))) for facts in ended]
+        rates[name] = min(per_second, default=0)
+    return replace(
+        scope,
+        subject=str(run.facts.get("subject") or ""),
+        tool=", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name)),
+        rounds=rounds,
+        loads=loads,
+        rates=rates,
+        tested=list(filter(None, [tested_phrase(run.facts)])),
+        chart=dict(flatten_json(run.facts.get(CHART))),
+        images=_image_digests(run),
+    )
+
+
+def upgrade_scope(signed: SignedScope, run: Path) -> SignedScope:
+    """Return a signed scope with the fields that earlier releases did not sign, read from its unchanged run."""
+    if signed.tool and signed.tested:
+        return signed
+    recorded = with_recorded_facts(signed, run)
+    has_only_names = (
+        signed.experiments and not signed.tool
+    )  # the first scopes had nothing that `with_recorded_facts` adds
+    if has_only_names:
+        return recorded
+    return replace(signed, tested=signed.tested or recorded.tested)
+
+
+def _image_digests(run: Run) -> dict[str, list[str]]:
+    """Return the digests of each image that ran, in any shard."""
+    by_image: dict[str, set[str]] = {}
+    for facts in run.facts_with_shards:
+        for name, ran in facts.get(IMAGES, {}).items():
+            by_image.setdefault(name, set()).update(ran)
+    return {name: sorted(ran) for name, ran in by_image.items()}

@@ -1,0 +1,119 @@
+"""Words the cell "Time without writes" in the table of faults, from the figures in a `WriteImpact`.
+
+A promise is an assertion about the experiment. `writes.downtime` has the outage of each round (repetition), and the
+promise that limits it; its `checker` names the kind of limit. `writes.no_failures` is the verdict on another promise:
+that no write fails, in this store or in those that the fault did not hit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from statistics import median
+
+from chaosblink.history import client_kind_of
+from chaosblink.judgement.checkers.facts import BACK_ONLY_AFTER_UNDO, format_duration
+from chaosblink.judgement.impact.downtime import (
+    AFTER_HEAL_CHECKER,
+    EACH_OUTAGE_CHECKER,
+    Downtime,
+    RoundDowntime,
+    RoundT,
+)
+from chaosblink.judgement.impact.writes import WriteImpact
+from chaosblink.report.cells import NO_LIMIT, Cell, CellNumbers
+from chaosblink.report.cells.outage_time import (
+    describe_limit,
+    describe_promised_time,
+    format_outage_ms,
+    notes_on_older_rule,
+)
+from chaosblink.report.wording import counted, in_rounds
+
+
+def writes_cell(writes: WriteImpact) -> Cell:
+    """Word the worst round's time without writes, and what else went wrong with writes."""
+    time, limit = writes.time, describe_limit(writes.time, "writes")
+    figure = format_outage_ms(time.ms, time.ended)
+    is_worst_of_several = time.ms and time.ended and len(writes.downtime.rounds) > 1
+    only_other_stores = writes.no_failures and not (time.checker or time.allows_no_failure)
+    return Cell(
+        measured=f"up to {figure}" if is_worst_of_several else figure,
+        promised="other stores keep writing" if only_other_stores else describe_promised_time(time, "no write fails"),
+        verdict=writes.verdict,
+        figures=_write_numbers(writes),
+        details=[*_write_details(writes), *notes_on_older_rule(time)],
+        remarks=[*_remarks_on_outage(writes), *limit.remarks, *_remarks_on_writers(writes)],
+        figure=figure,
+        limit=limit.text,
+        is_measured=time.ms is not None,
+        is_unlimited=limit.text == NO_LIMIT,
+    )
+
+
+def _write_numbers(writes: WriteImpact) -> CellNumbers:
+    downtime, worst, times = writes.downtime, writes.downtime.worst, [each.ms for each in writes.downtime.rounds]
+    numbers: CellNumbers = {"median": median(times) if times else None, "worst": worst.ms if worst else None}
+    numbers |= {"promised": downtime.bound, "judged": downtime.judged_ms} if downtime.checker else {}
+    return numbers | ({"failed": writes.no_failures.worst} if writes.no_failures else {})
+
+
+def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
+    downtime = writes.downtime
+    if writes.no_failures and writes.failed:
+        where = " to other stores" if downtime.checker or writes.no_failures.checker == "bystanders" else ""
+        yield f"{counted(writes.failed, 'write')}{where} failed"
+    if downtime.only_logins_late:
+        yield "writes were back in time, but their promise also covers logins"
+
+
+def _remarks_on_writers(writes: WriteImpact) -> Iterator[str]:
+    yield from (f"writes {how}" for how in writes.worse)
+    if writes.prober_needed_undo or writes.library_needed_undo:
+        yield f"{'service' if writes.prober_needed_undo else 'a client library'} {BACK_ONLY_AFTER_UNDO}"
+    elif writes.needs_victims:
+        yield "writes need the servers that were hit"
+    if late := writes.late_library:
+        yield (
+            f"a client library needed {format_duration(late.worst)}"
+            if late.worst
+            else "a client library did not recover"
+        )
+    if library := writes.unlimited_library:
+        yield (
+            f"the client library {client_kind_of(library.path)} was down for {format_duration(library.ms)} ({NO_LIMIT})"
+        )
+
+
+def _write_details(writes: WriteImpact) -> Iterator[str]:
+    if worst := writes.downtime.worst:
+        yield from _about_other_rounds(writes.downtime, worst)
+        yield from _about_worst_round(writes.downtime, worst)
+        if (not_counted_ms := max((each.ms for each in writes.downtime.not_counted), default=0)) > worst.ms:
+            yield f"{format_duration(not_counted_ms)} in a round that did not count"
+    if writes.other_store_ms > (writes.time.ms or 0):
+        yield f"another store: {format_duration(writes.other_store_ms)}"
+
+
+def _about_other_rounds(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
+    """Yield how often writes never returned, or else the median. A median of restarts and failovers means nothing."""
+    rounds = downtime.rounds
+    are_alike = len({each.round.only_restarted for each in rounds}) == 1
+    middle = format_duration(median(each.ms for each in rounds))
+    if never_back := sum(each.outage.down_at_end for each in rounds):
+        yield f"down until the end {in_rounds(never_back, len(rounds))}"
+    elif are_alike and middle != format_duration(worst.ms):
+        yield f"median {middle}"
+
+
+def _about_worst_round(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
+    """Yield the shape of its outage, unless that was one interruption from the fault on."""
+    spans = worst.outage.spans
+    start_ms, end_ms = spans[0] if spans else (0, 0)
+    if downtime.checker == EACH_OUTAGE_CHECKER and len(spans) > 1:
+        yield f"{len(spans)} interruptions of up to {format_duration(worst.outage.longest_ms)}"
+    elif len(spans) > 1:
+        yield f"back after {format_duration(end_ms)}, then failed again"
+    elif start_ms >= 1000:
+        yield f"starting {format_duration(start_ms)} after the fault"
+    if downtime.checker == AFTER_HEAL_CHECKER and (late_ms := downtime.judged_ms) is not None:
+        yield f"back {format_duration(late_ms)} after the fault ended" if late_ms else "back before the fault ended"

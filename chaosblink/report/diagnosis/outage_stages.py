@@ -1,0 +1,170 @@
+"""Divides the time without writes in one round (one injection of a fault) into stages.
+
+A stage ends at a milestone of the failover: we undid the fault, a server led, it acknowledged a write, or the proxy
+followed. An outage may have several interruptions (`spans`), and only the first is divided in this way. All times are
+ms after the fault. `explanation` then looks for the cause of each stage.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from chaosblink.components.waits import LEADER_STAGE, PROXY_STAGE, WRITES_STAGE, FailoverWait
+from chaosblink.history import USER_PATH_PREFIX, store_of
+from chaosblink.judgement.impact.downtime import RoundDowntime
+from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.recovery import Failover
+from chaosblink.report.wording import component_class
+
+CLIENTS, FAULT, OTHER = "clients", "fault", "other"
+"""The stages without a `FailoverWait`: the clients' pools or the application, the fault's length, and the rest."""
+MIN_STAGE_MS = 150.0
+"""A shorter stage counts to the one before it, because the probers are hardly more precise."""
+_RECOVERY_WORDS = "to recover from it"
+UNTIL_BACK_WORDS = "until writes succeeded again"
+
+
+@dataclass(frozen=True, slots=True)
+class OutageStage:
+    """One stage of an outage, in ms after the fault. `cause` is the sentence of the wait that accounts for it."""
+
+    stage: str
+    """What the stage waits for: LEADER, WRITES, PROXY, CLIENTS, FAULT or OTHER."""
+    start_ms: float
+    end_ms: float
+    words: str
+    """The words after its length, such as `until a standby led`."""
+    cause: str = ""
+    settings: list[str] = field(default_factory=list)
+    unexplained: bool = False
+    limit: str = ""
+    """How far the product lets those settings be lowered."""
+
+    @property
+    def ms(self) -> float:
+        """Its length."""
+        return self.end_ms - self.start_ms
+
+
+class _Milestone(NamedTuple):
+    """The moment that ends a stage. `end_ms` is None if the round did not have or record it."""
+
+    stage: str
+    end_ms: float | None
+    words: str
+
+
+def divide_into_stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
+    """Divide the first interruption of writes at the round's milestones, and append any later interruptions.
+
+    Each stage begins as unexplained, except the fault itself and the recovery from it.
+    """
+    start_ms, back_ms = worst.outage.spans[0]
+    later_ms = worst.ms - (back_ms - start_ms)
+    stages: list[OutageStage] = []
+    for milestone in _milestones(worst, back_ms):
+        if milestone.end_ms is None or (_writes_never_returned(worst) and milestone.end_ms >= back_ms):
+            continue
+        end_ms = min(milestone.end_ms, back_ms)
+        if end_ms - start_ms >= MIN_STAGE_MS:
+            unexplained = milestone.stage != FAULT
+            stages.append(OutageStage(milestone.stage, start_ms, end_ms, milestone.words, unexplained=unexplained))
+            start_ms = end_ms
+    if back_ms - start_ms >= MIN_STAGE_MS or not stages:
+        stages.append(_final_stage(worst, stages, start_ms, back_ms))
+    else:
+        stages[-1] = replace(stages[-1], end_ms=back_ms)
+    return stages + _later_stages(worst, back_ms, later_ms)
+
+
+def _writes_never_returned(worst: RoundDowntime[RoundFigures]) -> bool:
+    """Return whether the first interruption was not seen to end."""
+    return len(worst.outage.spans) == 1 and not worst.outage.ended
+
+
+def _later_stages(worst: RoundDowntime[RoundFigures], back_ms: float, later_ms: float) -> list[OutageStage]:
+    """Return the stages of the interruptions after the first, which ended at `back_ms`. They last `later_ms` in all.
+
+    An interruption that lasted until we undid the fault is put down to the fault. All others are one unexplained stage.
+    """
+    spans = worst.outage.spans
+    undone_ms = worst.round.failover.undone_ms or 0.0
+    until_undo_ms = sum(undone_ms - start for start, end in spans if back_ms <= start < undone_ms <= end)
+    unexplained_spans = [(start, end) for start, end in spans if start >= back_ms]
+    stages = []
+    next_ms = back_ms
+    remaining_ms = later_ms
+    if MIN_STAGE_MS <= until_undo_ms <= remaining_ms:
+        unexplained_spans = [(start, end) for start, end in unexplained_spans if not start < undone_ms <= end]
+        words = "in a later interruption until the fault ended"
+        stages.append(OutageStage(FAULT, next_ms, next_ms + until_undo_ms, words))
+        next_ms += until_undo_ms
+        remaining_ms -= until_undo_ms
+
+        recovered_ms = next(end for _, end in spans if end >= undone_ms)
+        recovery_ms = min(remaining_ms, recovered_ms - undone_ms)
+        if recovery_ms >= 1:
+            stages.append(OutageStage(OTHER, next_ms, next_ms + recovery_ms, _RECOVERY_WORDS))
+            next_ms += recovery_ms
+            remaining_ms -= recovery_ms
+    if remaining_ms >= 1:
+        if unexplained_spans:  # the report searches the logs of this stage, so it begins at the longest interruption
+            next_ms, _ = max(unexplained_spans, key=lambda span: span[1] - span[0])
+        stages.append(OutageStage(OTHER, next_ms, next_ms + remaining_ms, "in later interruptions", unexplained=True))
+    return stages
+
+
+def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Milestone]:
+    """Return the milestones on the way to `back_ms`, when writes succeeded again, in their order."""
+    failover = worst.round.failover
+    is_application = worst.outage.path.startswith(USER_PATH_PREFIX)
+    # The failover concerns only the clients of that store, and the user's applications, which may use any store.
+    depends_on_failover = is_application or store_of(worst.outage.path) == failover.store
+    leader_ms = failover.leader_ms if depends_on_failover else None
+
+    undo_came_first = failover.undone_ms is not None and failover.undone_ms < min(leader_ms or math.inf, back_ms)
+    fault_words = f"until the fault ended{' without a failover' if failover.leader_was_hit else ''}"
+    fault_ended = _Milestone(FAULT, failover.undone_ms if undo_came_first else None, fault_words)
+    if leader_ms is None:
+        return [fault_ended]
+
+    proxy = next((wait.proxy for wait in waits_in_stage(failover, PROXY_STAGE) if wait.proxy), "")
+    proxy_words = f"until {proxy} followed" if proxy else "until new connections reached it"
+    clients = "the application" if is_application else "the clients' pools"
+    return [
+        fault_ended,
+        _Milestone(LEADER_STAGE, leader_ms, _leader_words(failover)),
+        _Milestone(WRITES_STAGE, failover.accepted_ms, "until it acknowledged a write"),
+        _Milestone(PROXY_STAGE, failover.followed_ms, proxy_words),
+        _Milestone(CLIENTS, None if failover.followed_ms is None else back_ms, f"until {clients} followed"),
+    ]
+
+
+def _leader_words(failover: Failover) -> str:
+    """Word the stage that ends when a server leads."""
+    roles = component_class(failover.component).working  # such as primary and standby
+    follower = f"a {roles[-1]}" if len(roles) == 2 else "another server"
+    if failover.planned:
+        return f"until {follower} had taken over"
+    return "until the old leader led again" if failover.restarted else f"until {follower} led"
+
+
+def _final_stage(
+    worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_ms: float, end_ms: float
+) -> OutageStage:
+    """Return the part of the first outage after the last recorded moment."""
+    if _writes_never_returned(worst):
+        no_leader = worst.round.failover.leader_was_hit and not before
+        words = "in which no server took over" if no_leader else "in which writes did not return"
+    elif before and before[-1].stage == FAULT:
+        return OutageStage(OTHER, start_ms, end_ms, _RECOVERY_WORDS)
+    else:
+        words = UNTIL_BACK_WORDS
+    return OutageStage(OTHER, start_ms, end_ms, words, unexplained=True)
+
+
+def waits_in_stage(failover: Failover, stage: str) -> list[FailoverWait]:
+    """Return the waits that the servers' settings impose on a stage after this round's fault."""
+    return [wait for wait in failover.waits if wait.stage == stage and wait.follows(failover.fault, failover.traits)]

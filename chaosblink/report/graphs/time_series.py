@@ -1,0 +1,110 @@
+"""The time axis that all graphs of one round share, and the means to draw values along it.
+
+A round is one injection of a fault, which took effect at `t0` (ns). `x` and `y` are `Scale`s, which turn values into
+pixels.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.graphs.canvas import Canvas, Scale, Style, is_number, tick_step
+
+MIN_BIN_MS = 100.0
+"""The width of the narrowest bin."""
+DataPoint = dict[str, Any]
+"""One point of a graph. `at` is its time in seconds after t0."""
+T = TypeVar("T")
+
+
+def seconds_after(at: int, t0: int) -> float:
+    """Return the seconds after t0, negative before it."""
+    return (at - t0) / 1e9
+
+
+def group_into_bins(values: Iterable[tuple[int, T]], t0: int, bin_ms: float) -> list[tuple[float, list[T]]]:
+    """Sort (moment, value) into bins: the middle of each in seconds after t0, and its values; none for an empty bin."""
+    bins: dict[int, list[T]] = defaultdict(list)
+    for at, value in values:
+        bins[math.floor((at - t0) / 1e6 / bin_ms)].append(value)
+    return [(round((index + 0.5) * bin_ms / 1000, 4), in_bin) for index, in_bin in sorted(bins.items())]
+
+
+_DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
+PLOT_HEIGHT_PX = 130
+_LEFT_MARGIN_PX = 44
+"""Pixels left of every time axis, so that the graphs of a round are aligned."""
+_MIN_SHADE_S = 0.05
+"""The shortest time that is shaded as the fault."""
+_LINE_COLOURS = 7
+"""report.css has the colours `line1` to `line7`, and _DASHES has as many patterns."""
+
+
+@dataclass(frozen=True, slots=True)
+class TimeAxis:
+    """The time axis of a round: its two ends and the end of the fault, in seconds after t0."""
+
+    t0: int
+    start: float
+    end: float
+    fault_end: float
+
+    def frame(self, canvas: Canvas, height: float) -> tuple[Scale, float, float]:
+        """Draw the time axis, the shaded fault window and the line at t0; return the scale, top and bottom."""
+        x = Scale(self.start, self.end, _LEFT_MARGIN_PX, canvas.right)
+        top, bottom = canvas.reserve_height(height)
+        canvas.bar(x(0), max(x(self.fault_end), x(0)), top, height, "shade")
+        canvas.line([(x(0), top), (x(0), bottom)], Style("ink"))
+        canvas.x_axis(x, "seconds after the fault")
+        return x, top, bottom
+
+
+def time_axis_of(recorded: Round, redundant_ms: float | None) -> TimeAxis | None:
+    """Return the time axis for a round's whole recording; None without t0 or operations.
+
+    The shaded part lasts from t0 until every server was back (`redundant_ms`) or, if that is unknown, the fault ended.
+    """
+    t0 = recorded.t0
+    if t0 is None or not recorded.operations:
+        return None
+    start = min(operation.start for operation in recorded.operations)
+    end = max(operation.end for operation in recorded.operations)
+    if redundant_ms is None:
+        endings = recorded.fault_events("healed") or recorded.fault_events("reverted")  # healed: the undo is proven
+        fault_end_s = seconds_after(endings[-1].at if endings else end, t0)
+    else:
+        fault_end_s = redundant_ms / 1000
+    end_s = seconds_after(end, t0)
+    return TimeAxis(t0, start=seconds_after(start, t0), end=end_s, fault_end=min(max(fault_end_s, _MIN_SHADE_S), end_s))
+
+
+def draw_time_series(
+    canvas: Canvas, view: TimeAxis, rows: list[DataPoint], field: str, looks: dict[str, Style]
+) -> tuple[Scale, float, float]:
+    """Draw `field` of the rows over time, with one line for each `name`. Return the x scale, the top and the bottom."""
+    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and is_number(row[field])]
+    values = [0, *(row[field] for row in shown)]  # the axis always includes zero
+    low = min(values)
+    high = max(values)
+    step = tick_step(high - low, most=4)
+    canvas.legend(looks)
+    x, top, bottom = view.frame(canvas, PLOT_HEIGHT_PX)
+    y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
+    canvas.y_axis(y, x.start)
+    for name, look in looks.items():
+        canvas.line(sorted((x(row["at"]), y(row[field])) for row in shown if row["name"] == name), look, 1.5)
+    return x, top, bottom
+
+
+def line_styles(names: list[str]) -> dict[str, Style]:
+    """Give each name a colour and dashes, so that lines differ without colours too."""
+    looks = {}
+    for position, name in enumerate(names):
+        lap, colour = divmod(position, _LINE_COLOURS)  # when the colours repeat, each gets the next pattern of dashes
+        looks[name] = Style(f"line{colour + 1}", _DASHES[(colour + lap) % len(_DASHES)])
+    return looks

@@ -1,0 +1,73 @@
+"""Reads the request rates that a run chose, for the report and for comparisons between runs.
+
+They are the `rates` of run.json. Its `paths` has the interval of each measuring client, and `pace` is the factor by
+which those were slowed down. `offered` is the background load from Locust, and `capacity` what the platform served
+without a fault, both in requests a second. A combined run has one such record for each shard.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from chaosblink.history import USER_PATH_PREFIX
+from chaosblink.recording.recorded_run import Run
+
+_ROUNDING_PERCENT = 5
+"""The load's share of the capacity is rounded to this many percent."""
+
+
+def rates_summary(run: Run) -> str:
+    """Return the rates and their reasons in words, for a combined run those of all shards; empty if not recorded."""
+    return " ".join(dict.fromkeys(str(each["summary"]) for each in recorded_rates(run) if each.get("summary")))
+
+
+def load_parameters(run: Run) -> dict[str, str]:
+    """Return the parameters of the load by name, in a form by which two runs can be compared.
+
+    If the shards differ, their values are joined by `or`.
+    """
+    values_by_name: dict[str, set[str]] = {}
+    for shard_rates in recorded_rates(run):
+        for name, value in _parameters_of_shard(shard_rates).items():
+            values_by_name.setdefault(name, set()).add(str(value))
+    return {name: " or ".join(sorted(values)) for name, values in values_by_name.items()}
+
+
+def _parameters_of_shard(recorded: dict[str, Any]) -> dict[str, Any]:
+    """Return each path's interval, Locust's load and the probers' pace, from one `rates_summary` of run.json."""
+    paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (recorded.get("paths") or {}).items()}
+    pace = f"lowered to {recorded.get('pace')}" if recorded.get("changes") else recorded.get("pace")
+    offered = recorded.get("offered")
+    capacity = recorded.get("capacity")
+    if offered and capacity:
+        # The measured capacity differs in every run, and so do the rates that follow from it. Only the share is stable.
+        percent = round(100 // _ROUNDING_PERCENT * offered / capacity) * _ROUNDING_PERCENT
+        users: Any = f"arriving with about {percent} % of the capacity"
+        paths = {name: interval for name, interval in paths.items() if not name.startswith(USER_PATH_PREFIX)}
+    elif offered:
+        users = f"arriving with {offered:g} requests a second"
+    else:
+        users = recorded.get("users")
+    return paths | {"Locust users": users, "pace": pace}
+
+
+def recorded_rates(run: Run) -> list[dict[str, Any]]:
+    """Return the `rates_summary` of run.json, and those of each shard."""
+    return [part["rates"] for part in run.facts_with_shards if isinstance(part.get("rates"), dict)]
+
+
+def lowest_offered_rate(every: Sequence[Mapping[str, Any]]) -> float | None:
+    """Return the requests a second of the lightest load. `every` has the `rates` of run.json, one for each shard.
+
+    Without an `offered` load, the probes of the logins and of the user's paths are the load.
+    """
+    return min((each.get("offered") or _probes_per_second(each.get("paths") or {}) for each in every), default=None)
+
+
+def _probes_per_second(paths: Mapping[str, Any]) -> float:
+    """Return the requests a second of the login prober and the user's paths together."""
+    intervals_ms = (
+        path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(USER_PATH_PREFIX)
+    )
+    return round(sum(1000 / float(ms) for ms in intervals_ms if ms), 1)
