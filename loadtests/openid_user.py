@@ -16,7 +16,7 @@ from identity_user import IdentityUser, secret, setting
 from locust import task
 
 from chaosblink.components.tls import without_strict_x509
-from chaosblink.products.identity import openid
+from chaosblink.products.identity import openid, openid_steps
 from chaosblink.products.identity.login import LoginFailed, LoginSteps, Request, Response
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 
@@ -56,8 +56,8 @@ class OpenIdUser(IdentityUser):
         def note(ending: Request | None) -> None:
             self._opened.append(self._ledger.note_login(user, ending))
 
-        return openid.with_lockout_guard(
-            self._ledger, user, openid.login_steps_for(self._issuer.geturl(), self._account, note)
+        return openid_steps.with_lockout_guard(
+            self._ledger, user, openid_steps.login_steps_for(self._issuer.geturl(), self._account, note)
         )
 
     def _send(self, request: Request) -> Any:
@@ -69,7 +69,7 @@ class OpenIdUser(IdentityUser):
 def _accounts() -> Iterator[dict[str, str]]:
     """Return the accounts that the prober leaves to Locust. All users take turns, so few logins of one overlap."""
     return itertools.cycle(
-        openid.divide_accounts(openid.one_account_per_user(json.loads(secret("LOGIN_ACCOUNT_FILE"))))[1]
+        openid.divide_accounts(openid.one_account_per_user(json.loads(secret("LOGIN_ACCOUNT_FILE")))).for_locust
     )
 
 
@@ -80,6 +80,6 @@ def _trust() -> Any:
 
 
 def _ended(answer: Response) -> bool:
-    if not openid.is_logout_settled(answer):
+    if not openid_steps.is_logout_settled(answer):
         raise LoginFailed(f"logout:{answer.status}")
     return True

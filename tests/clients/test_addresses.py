@@ -23,8 +23,9 @@ from chaosblink.clients.https import FixedHostsResolver
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, is_closed_by_server
+from chaosblink.products.redis.reader import RedisReadPath
 from chaosblink.products.redis.route import RedisRoute
-from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
+from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath
 from tests.support.claims import free_port
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"
@@ -138,7 +139,7 @@ def test_an_unanswered_read_is_a_failure(tmp_path: Path) -> None:
 
 
 def test_a_read_falls_back_to_the_other_server_after_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.products.redis.writer.ASK_NEXT_SERVER_AFTER_S", 30)
+    monkeypatch.setattr("chaosblink.products.redis.reader.ASK_NEXT_SERVER_AFTER_S", 30)
 
     async def asked() -> str:
         loading, fine = FakeRedis(b"-LOADING Redis is loading the dataset in memory\r\n"), FakeRedis()

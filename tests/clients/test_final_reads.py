@@ -78,7 +78,7 @@ def test_a_standby_that_cannot_be_read_must_have_applied_the_log(
     vault = replace(route(pair[0], tmp_path), standby_reads=False)
     spec = Spec("log", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(vault)
     assert [(read.ids, read.inferred) for read in read_all_stores(spec)] == [(["a"], False), (["a"], True)]
-    monkeypatch.setattr(Vault, "_applied", lambda _, instance: 9 - instance.ordinal)
+    monkeypatch.setattr(Vault, "_applied_index", lambda _, instance: 9 - instance.ordinal)
     _, behind = read_all_stores(replace(spec, final_read_deadline_s=0.1))
     assert not behind.complete
     assert "Raft index 9" in behind.why

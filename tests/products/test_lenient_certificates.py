@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms.file.path_service import tls_context
-from chaosblink.products.redis import link, server
+from chaosblink.products.redis import async_connection, server
 from chaosblink.system.certificates import issue_files
 from tests.support.servers.loopback import authority_without_key_usage
 
@@ -32,7 +32,9 @@ def as_hvac(port, ca_file):
 
 CLIENTS = {
     "redis-py": lambda port, _: server.connect(HERE, port, "word").ping(),
-    "redis-py with asyncio": lambda port, _: asyncio.run(link.new_connection(HERE, port, "word", 10).connect()),
+    "redis-py with asyncio": lambda port, _: asyncio.run(
+        async_connection.new_connection(HERE, port, "word", 10).connect()
+    ),
     "hvac": as_hvac,
     "paths": lambda port, ca: httpx.get(f"https://{HERE}:{port}", verify=tls_context(ca, ""), trust_env=False),
 }

@@ -7,7 +7,8 @@ import pytest
 from chaosblink.components.rules import Assumed, NotUnderstood
 from chaosblink.products.redis import settings as of_redis
 from chaosblink.products.redis import understood
-from chaosblink.products.redis.readings import SentinelView, ServerState
+from chaosblink.products.redis.readings import ServerState
+from chaosblink.products.redis.sentinel_readings import SentinelView
 from chaosblink.products.vault import settings as of_vault
 
 

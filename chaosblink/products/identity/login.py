@@ -1,8 +1,10 @@
-"""A complete login as a browser and a login page perform it, described without any I/O.
+"""A complete login at ZITADEL as a browser and a login page perform it, described without any I/O.
 
-`login()` is a generator: it yields a `Request`, is sent the `Response`, and returns `Tokens`; the caller (our asyncio
-client or a Locust user) provides the HTTP client. Sources: ZITADEL's "Build your own login UI" with the session
-API v2, RFC 6749 (code), RFC 7636 (PKCE), OpenID Connect Core 1.0 section 3.1.3.7 (checks on an id_token).
+`login()` is a generator: it yields a `Request`, is sent the `Response`, and returns `Tokens`. The caller (our asyncio
+client or a Locust user) provides the HTTP client. A request's `step`, such as `authorize`, names it in errors.
+
+Sources: ZITADEL's "Build your own login UI" with the session API v2, RFC 6749 (code), RFC 7636 (PKCE), and OpenID
+Connect Core 1.0 section 3.1.3.7 (checks on an id_token).
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ FORM_HEADERS = {"content-type": "application/x-www-form-urlencoded"}
 VIA_SESSION_API = "the session API, without a login page"
 MENTIONS_PASSWORD = re.compile("password|credentials|locked", re.IGNORECASE)
 VIA_LOGIN_PAGE = "the page of login v2 and the session API"
-"""This and `VIA_SESSION_API` are the report's words for what a login went through."""
+"""The `VIA_...` texts are the report's words for what a login went through."""
 _MAX_REDIRECTS = 4
 
 
@@ -84,7 +86,7 @@ class Tokens:
     lasts_s: float = 0
     """Seconds until the login ends unless it is renewed; 0 if the provider does not say."""
     via: str = VIA_SESSION_API
-    """What the login went through, in the report's words."""
+    """What the login went through: one of the `VIA_...` texts."""
 
 
 class LoginFailed(Exception):
@@ -132,15 +134,15 @@ class Authorization:
         }
         return Request("authorize", "GET", f"/oauth/v2/authorize?{urlencode(query)}", headers or {})
 
-    def finish(self, address: str) -> LoginSteps:
+    def finish(self, url: str) -> LoginSteps:
         """Check the address to which the user returns, then get the tokens and the user's subject."""
-        query = parse_qs(urlsplit(address).query)
-        if not address.startswith(self._person.redirect_uri):
+        query = parse_qs(urlsplit(url).query)
+        if not url.startswith(self._person.redirect_uri):
             raise LoginFailed("callback:foreign-redirect")
         if query.get("state") != [self._state]:
             raise LoginFailed("callback:wrong-state")
         if not query.get("code"):
-            raise LoginFailed("callback:no-code", _error_in_url(address))
+            raise LoginFailed("callback:no-code", _error_in_url(url))
         tokens = yield from _exchange_code(self._person, query["code"][0], self._verifier)
         subject = json_field("userinfo", (yield userinfo_request(tokens)), "sub")
         if subject != _unverified_claims("userinfo", tokens.id_token).get("sub"):
@@ -148,7 +150,9 @@ class Authorization:
         return replace(tokens, subject=subject)
 
 
-def login(person: Person, earlier: Tokens | None = None, opened: OnSessionOpened = lambda _: None) -> LoginSteps:
+def login(
+    person: Person, earlier: Tokens | None = None, on_session_opened: OnSessionOpened = lambda _: None
+) -> LoginSteps:
     """Log in through ZITADEL's session API; LoginFailed at the first step that goes wrong.
 
     The steps are authorize, session, password, callback, token and userinfo. With the tokens of an `earlier` login, its
@@ -156,7 +160,7 @@ def login(person: Person, earlier: Tokens | None = None, opened: OnSessionOpened
     """
     authorization = Authorization(person)
     auth_request = yield from _authorize(person, authorization)
-    session = earlier.session if earlier else (yield from _create_session(person, opened))
+    session = earlier.session if earlier else (yield from _create_session(person, on_session_opened))
     answer = yield _session_api_request(
         person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session}
     )
@@ -193,37 +197,37 @@ def _authorize(person: Person, authorization: Authorization) -> Generator[Reques
     # The header says that our login page, and not ZITADEL's own, takes the request over.
     answer = yield authorization.request({"x-zitadel-login-client": person.login_client_id})
     raise_unless_ok("authorize", answer)
-    address = answer.headers.get("location", "")
-    query = parse_qs(urlsplit(address).query)
+    url = answer.headers.get("location", "")
+    query = parse_qs(urlsplit(url).query)
     if not query.get("authRequest"):
-        raise LoginFailed("authorize:no-auth-request", _error_in_url(address))
+        raise LoginFailed("authorize:no-auth-request", _error_in_url(url))
     if person.login_page_address:
-        yield from _load_login_page(person, address)
+        yield from _load_login_page(person, url)
     return query["authRequest"][0]
 
 
-def _load_login_page(person: Person, address: str) -> Generator[Request, Response, None]:
+def _load_login_page(person: Person, url: str) -> Generator[Request, Response, None]:
     """Load the first form of login v2. Only a browser can submit it."""
     for _ in range(_MAX_REDIRECTS):
-        target = urlsplit(address)._replace(scheme="", netloc="").geturl()
+        target = urlsplit(url)._replace(scheme="", netloc="").geturl()
         answer = yield Request("page", "GET", f"/{target.lstrip('/')}", to=person.login_page_address)
         raise_unless_ok("page", answer)
-        if not (address := answer.headers.get("location", "")):
+        if not (url := answer.headers.get("location", "")):
             return
     raise LoginFailed("page:endless")
 
 
-def _error_in_url(address: str) -> str:
-    return quotes.reason_in_fields(dict(parse_qsl(urlsplit(address).query)))
+def _error_in_url(url: str) -> str:
+    return quotes.reason_in_fields(dict(parse_qsl(urlsplit(url).query)))
 
 
-def _create_session(person: Person, opened: OnSessionOpened) -> Generator[Request, Response, dict[str, str]]:
+def _create_session(person: Person, on_session_opened: OnSessionOpened) -> Generator[Request, Response, dict[str, str]]:
     """Create a session, check the password, and return the session's id and token."""
     user = {"checks": {"user": {"loginName": person.login_name}}}
     lifetime = {"lifetime": f"{person.session_lifetime_s}s"} if person.session_lifetime_s else {}
     answer = yield _session_api_request(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
     session_id = json_field("session", answer, "sessionId")
-    opened(_session_api_request(person, "logout", "DELETE", f"/v2/sessions/{session_id}", {}))
+    on_session_opened(_session_api_request(person, "logout", "DELETE", f"/v2/sessions/{session_id}", {}))
     answer = yield password_check_request(person, session_id)
     if answer.status == 400 and MENTIONS_PASSWORD.search(message := quotes.error_reason(answer.body)):
         raise WrongPassword("password:400", message)
@@ -256,9 +260,11 @@ def _exchange_code(person: Person, code: str, verifier: str) -> Generator[Reques
     return tokens
 
 
-def basic_auth_header(name: str, secret: str) -> dict[str, str]:
+def basic_auth_header(client_id: str, secret: str) -> dict[str, str]:
     """Return a client's Authorization header; name and secret are form-encoded first (RFC 6749 section 2.3.1)."""
-    return {"authorization": "Basic " + base64.b64encode(f"{quote_plus(name)}:{quote_plus(secret)}".encode()).decode()}
+    return {
+        "authorization": "Basic " + base64.b64encode(f"{quote_plus(client_id)}:{quote_plus(secret)}".encode()).decode()
+    }
 
 
 def stated_lifetime_s(granted: Response) -> float:
@@ -273,13 +279,13 @@ def _session_api_request(person: Person, step: str, method: str, target: str, bo
     return Request(step, method, target, headers, json.dumps(body).encode())
 
 
-def json_field(step: str, answer: Response, name: str) -> str:
+def json_field(step: str, answer: Response, field_name: str) -> str:
     """Return a value of an answer's object as text; LoginFailed when the step failed or the answer lacks it."""
     raise_unless_ok(step, answer)
     try:
-        value = json.loads(answer.body)[name]
+        value = json.loads(answer.body)[field_name]
     except (ValueError, KeyError, TypeError):
-        raise LoginFailed(f"{step}:no-{name}") from None
+        raise LoginFailed(f"{step}:no-{field_name}") from None
     return str(value)
 
 

@@ -1,7 +1,7 @@
 """A login through the HTML forms of ZITADEL's login v1, as a browser does it.
 
-Like `login.py`, it does no I/O: `login` is a generator that yields each `Request`, is sent the `Response`, and returns
-the tokens. A request's `step` names it in errors. `opened` is called with the request that would end the new session.
+It does no I/O: `login` is a generator that yields each `Request`, is sent the `Response`, and returns the tokens. A
+request's `step` names it in errors. `on_session_opened` is called with the request that would end the new session.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class Page(HTMLParser):
         super().__init__()
         self.form = Form()
         self.texts = {"heading": "", "error": ""}
-        self._reading = ""
+        self._open_text = ""
         """The key of `texts` whose element is open; empty outside of them."""
         self.feed(body.decode(errors="replace").partition("</form>")[0])
 
@@ -60,14 +60,14 @@ class Page(HTMLParser):
         elif tag in ("input", "button"):
             self.form.fields.add(attributes.get("name", ""))
         elif tag == "h1" or "lgn-error-message" in attributes.get("class", ""):
-            self._reading = "heading" if tag == "h1" else "error"
+            self._open_text = "heading" if tag == "h1" else "error"
 
     def handle_data(self, data: str) -> None:
-        if self._reading:
-            self.texts[self._reading] += data.strip()
+        if self._open_text:
+            self.texts[self._open_text] += data.strip()
 
     def handle_endtag(self, tag: str) -> None:  # noqa: ARG002
-        self._reading = ""
+        self._open_text = ""
 
 
 class Browser:
@@ -93,41 +93,41 @@ def leads_to_forms(answer: Response) -> bool:
     return "authRequestID=" in answer.headers.get("location", "")
 
 
-def login(person: Person, opened: OnSessionOpened = lambda _: None) -> LoginSteps:
+def login(person: Person, on_session_opened: OnSessionOpened = lambda _: None) -> LoginSteps:
     """Authorize, fill in the forms for name and password, and fetch the tokens; LoginFailed if a step goes wrong."""
     browser, authorization = Browser(), Authorization(person)
     answer = yield from browser.send(authorization.request())
     raise_unless_ok("authorize", answer)
     if not leads_to_forms(answer):
         raise LoginFailed("authorize:no-forms")
-    address = yield from _walk_through_pages(person, browser, answer, opened)
-    tokens = yield from authorization.finish(address)
+    url = yield from _walk_through_pages(person, browser, answer, on_session_opened)
+    tokens = yield from authorization.finish(url)
     return replace(tokens, via=VIA_FORMS)
 
 
 def _walk_through_pages(
-    person: Person, browser: Browser, answer: Response, opened: OnSessionOpened
+    person: Person, browser: Browser, answer: Response, on_session_opened: OnSessionOpened
 ) -> Generator[Request, Response, str]:
     """Follow redirects and fill in each form once; return the address at the application."""
-    filled: set[str] = set()
+    submitted_fields: set[str] = set()
     step = "forms"
     for _ in range(MAX_REQUESTS):
-        if address := answer.headers.get("location", ""):
-            if address.startswith(person.redirect_uri):
-                return address
-            request = Request("forms", "GET", _path_and_query(address))
+        if url := answer.headers.get("location", ""):
+            if url.startswith(person.redirect_uri):
+                return url
+            request = Request("forms", "GET", _path_and_query(url))
         else:
-            request = _form_submission(person, step, answer, filled)
+            request = _form_submission(person, step, answer, submitted_fields)
         if request.step == "password":
-            opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
+            on_session_opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
         step = request.step
         answer = yield from browser.send(request)
         raise_if_unavailable(step, answer)
     raise LoginFailed("forms:endless")
 
 
-def _form_submission(person: Person, step: str, answer: Response, filled: set[str]) -> Request:
-    """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
+def _form_submission(person: Person, step: str, answer: Response, submitted_fields: set[str]) -> Request:
+    """Return a page's form with the person's input; LoginFailed if the page shows an error or asks for more."""
     page = Page(answer.body)
     if message := page.texts["error"]:
         is_wrong_password = step == "password" and MENTIONS_PASSWORD.search(message)
@@ -135,19 +135,21 @@ def _form_submission(person: Person, step: str, answer: Response, filled: set[st
         raise error_class(f"{step}:refused", message)
     raise_unless_ok(step, answer)
     form = page.form
-    entries = {"password": person.password, "skip": "true", "loginName": person.login_name}  # the first that fits
-    if "id" in form.hidden and not form.fields - {""}:  # the last page of a native application's login
+    # We submit the first of these fields that the form has. `skip` declines an optional step.
+    values_by_field = {"password": person.password, "skip": "true", "loginName": person.login_name}
+    has_named_fields = bool(form.fields - {""})
+    if "id" in form.hidden and not has_named_fields:  # the last page of a native application's login
         return Request("forms", "GET", f"{urlsplit(form.action).path}?{urlencode({'id': form.hidden['id']})}")
-    name = next((name for name in entries if name in form.fields), "")
-    if not name or name in filled:
+    field_name = next((field_name for field_name in values_by_field if field_name in form.fields), "")
+    if not field_name or field_name in submitted_fields:
         raise LoginFailed("forms:another-step", page.texts["heading"])
-    filled.add(name)
-    body = urlencode(form.hidden | {name: entries[name]}).encode()
-    next_step = "name" if name == "loginName" else name
+    submitted_fields.add(field_name)
+    body = urlencode(form.hidden | {field_name: values_by_field[field_name]}).encode()
+    next_step = "name" if field_name == "loginName" else field_name
     return Request(next_step, "POST", _path_and_query(form.action), FORM_HEADERS, body)
 
 
-def _path_and_query(address: str) -> str:
+def _path_and_query(url: str) -> str:
     """Return path and query, so that no page can send the password to another server."""
-    parts = urlsplit(address)
+    parts = urlsplit(url)
     return parts._replace(scheme="", netloc="", path=f"/{parts.path.lstrip('/')}", fragment="").geturl()

@@ -39,56 +39,61 @@ class Ledger:
     """
 
     def __init__(self, account_file: str) -> None:
-        self._accounts = Path(account_file)
-        self._file = Path(f"{account_file}.logins")
+        self._account_file = Path(account_file)
+        self._logins_file = Path(f"{account_file}.logins")
 
     def note_login(self, user: str, ending: Request | None, renews: OpenLogin | None = None) -> OpenLogin:
         """Note a new login, or the new way to end one that was renewed."""
         login = OpenLogin(renews.id if renews else secrets.token_hex(8), ending)
         request = asdict(ending) | {"body": ending.body.decode()} if ending else None
-        _append_line(self._file, json.dumps({"id": login.id, "user": user, "ending": request, "pid": os.getpid()}))
+        _append_line(
+            self._logins_file, json.dumps({"id": login.id, "user": user, "ending": request, "pid": os.getpid()})
+        )
         return login
 
     def note_logout(self, login: OpenLogin) -> None:
         """Note that the provider has ended a login."""
-        _append_line(self._file, json.dumps({"id": login.id}))
+        _append_line(self._logins_file, json.dumps({"id": login.id}))
 
     def open_logins(self) -> list[OpenLogin]:
         """Return the open logins, except those of other clients that still run and will end them."""
-        lines = self._lines()
-        running = _pids_of_other_live_clients(lines)
-        latest = {line["id"]: line for line in lines}
-        left = [line for line in latest.values() if "user" in line and line.get("pid") not in running]
-        return [OpenLogin(line["id"], _request_from_json(line["ending"])) for line in left]
+        lines = self._read_lines()
+        live_pids = _pids_of_other_live_clients(lines)
+        latest_by_id = {line["id"]: line for line in lines}
+        still_open = [line for line in latest_by_id.values() if "user" in line and line.get("pid") not in live_pids]
+        return [OpenLogin(line["id"], _request_from_json(line["ending"])) for line in still_open]
 
     def peak_logins_between(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
         """Return how many logins of a user were open at once, among those that began between `login` and `until`.
 
         A provider with a limit of sessions would have ended `login` if that number reached the limit.
         """
-        later: set[str] = set()
-        most = 0
-        begun = False
-        for line in self._lines():
+        open_since: set[str] = set()
+        peak = 0
+        is_past_login = False
+        for line in self._read_lines():
             if line["id"] == until.id:
                 break
             if line["id"] == login.id:
-                begun = True
-            elif begun and line.get("user") == user:
-                later.add(line["id"])
+                is_past_login = True
+            elif is_past_login and line.get("user") == user:
+                open_since.add(line["id"])
             else:
-                later.discard(line["id"])
-            most = max(most, len(later))
-        return most
+                open_since.discard(line["id"])
+            peak = max(peak, len(open_since))
+        return peak
 
     def clear(self) -> None:
         """Forget all logins, unless another client still notes its own."""
-        if not _pids_of_other_live_clients(self._lines()):
-            self._file.unlink(missing_ok=True)
+        if not _pids_of_other_live_clients(self._read_lines()):
+            self._logins_file.unlink(missing_ok=True)
 
     def permit_attempt(self, user: str) -> int:
-        """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out."""
-        file = self._refusals(user)
+        """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out.
+
+        The user's file has a line for each refusal, and the time of its last change is the start of the pause.
+        """
+        file = self._refusals_file(user)
         try:
             count = len(set(file.read_text().split()))  # overlapping logins have written the same number
             since_s = time.time() - file.stat().st_mtime
@@ -99,19 +104,19 @@ class Ledger:
             return 0
         return count
 
-    def note_refusal(self, user: str, before: int) -> None:
-        """Note a refusal; `before` is what `permit_attempt` returned. Logins that overlap count as one."""
-        _append_line(self._refusals(user), str(before))
+    def note_refusal(self, user: str, earlier_refusals: int) -> None:
+        """Note a refusal; `earlier_refusals` is what `permit_attempt` returned. Logins that overlap count as one."""
+        _append_line(self._refusals_file(user), str(earlier_refusals))
 
     def note_success(self, user: str) -> None:
         """Note that a user's password works."""
-        self._refusals(user).unlink(missing_ok=True)
+        self._refusals_file(user).unlink(missing_ok=True)
 
-    def _refusals(self, user: str) -> Path:
-        return Path(f"{self._accounts}.refused-{hashlib.sha256(user.encode()).hexdigest()[:16]}")
+    def _refusals_file(self, user: str) -> Path:
+        return Path(f"{self._account_file}.refused-{hashlib.sha256(user.encode()).hexdigest()[:16]}")
 
-    def _lines(self) -> list[dict[str, Any]]:
-        lines = self._file.read_text().splitlines(keepends=True) if self._file.exists() else []
+    def _read_lines(self) -> list[dict[str, Any]]:
+        lines = self._logins_file.read_text().splitlines(keepends=True) if self._logins_file.exists() else []
         return [json.loads(line) for line in lines if line.endswith("\n")]  # another process may still be writing
 
 
@@ -125,5 +130,5 @@ def _request_from_json(stored: dict[str, Any] | None) -> Request | None:
 
 
 def _append_line(file: Path, line: str) -> None:
-    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb", buffering=0) as end:
-        end.write(f"{line}\n".encode())
+    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb", buffering=0) as stream:
+        stream.write(f"{line}\n".encode())

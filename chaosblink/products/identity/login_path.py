@@ -1,7 +1,8 @@
 """Our client that logs in again and again during a fault, to measure how long logins fail.
 
-Each attempt is a complete login on a new TLS connection. `login.py` describes the requests, and `run_login_steps` sends
-them with aiohttp. The *edges* are the load balancers in front of the provider, which are used in turn.
+Each attempt is a complete login on a new TLS connection. `login.py` describes the requests as a generator, and
+`run_login_steps` sends them with aiohttp. `address_rotation` yields the addresses of the provider's load balancers,
+each time beginning with another. An `Attempt` is the engine's record of one try, in which we note the step under way.
 """
 
 from __future__ import annotations
@@ -29,8 +30,8 @@ class LoginPath:
     def __init__(self, spec: Spec, path: PathSpec) -> None:  # noqa: ARG002
         """ValueError when the spec has no route to the identity."""
         self._route = LoginRoute.of(spec)
-        self._context = self._route.trust()
-        self._turns = rotate_addresses(self._route.address)
+        self._tls_context = self._route.trust()
+        self._address_rotation = rotate_addresses(self._route.address)
         self._people = itertools.cycle(seeded_people(self._route))
 
     async def open(self) -> None:
@@ -39,7 +40,7 @@ class LoginPath:
     async def operate(self, attempt: Attempt) -> None:
         """Perform one whole login; LoginFailed names the step that went wrong."""
         attempt.sent = True
-        await log_in(self._route, self._turns, self._context, next(self._people), attempt)
+        await log_in(self._route, self._address_rotation, self._tls_context, next(self._people), attempt)
 
     async def close(self) -> None:
         """Nothing is kept."""
@@ -70,24 +71,28 @@ def seeded_people(route: LoginRoute) -> list[Person]:
 
 async def log_in(
     route: LoginRoute,
-    edges: Iterator[list[str]],
-    context: ssl.SSLContext,
+    address_rotation: Iterator[list[str]],
+    tls_context: ssl.SSLContext,
     person: Person,
     attempt: Attempt,
     earlier: Tokens | None = None,
 ) -> Tokens:
     """Log a person in through the session API, as `run_login_steps` does."""
-    return await run_login_steps(route, edges, context, login(person, earlier), attempt)
+    return await run_login_steps(route, address_rotation, tls_context, login(person, earlier), attempt)
 
 
 async def run_login_steps(
-    route: LoginRoute, edges: Iterator[list[str]], context: ssl.SSLContext, steps: LoginSteps, attempt: Attempt
+    route: LoginRoute,
+    address_rotation: Iterator[list[str]],
+    tls_context: ssl.SSLContext,
+    steps: LoginSteps,
+    attempt: Attempt,
 ) -> Tokens:
     """Drive one login over one new connection; LoginFailed or an aiohttp error, with the step in `attempt`.
 
-    A connection that ends between two requests is reopened, as in a browser, possibly to the other edge.
+    A connection that ends between two requests is reopened, as in a browser, possibly to another load balancer.
     """
-    async with session(edges, context, limit=1) as client:
+    async with session(address_rotation, tls_context, limit=1) as client:
         request = next(steps)
         while True:
             attempt.step = request.step
@@ -100,12 +105,17 @@ async def run_login_steps(
                 return tokens
 
 
+def unrecorded_attempt(label: str, deadline_s: float = 0) -> Attempt:
+    """Return the `Attempt` for a login that the history does not record, so that its start does not matter."""
+    return Attempt(label, due=0, start=0, deadline_s=deadline_s)
+
+
 def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
     """Log the first user in; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
 
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
-            attempt = Attempt("probe", 0, 0, within_s)  # it is not recorded, so its times do not matter
+            attempt = unrecorded_attempt("probe", within_s)
             return await log_in(route, rotate_addresses(route.address), route.trust(), seeded_people(route)[0], attempt)
 
     return asyncio.run(bounded())

@@ -98,7 +98,7 @@ class IdentityLogins(Logins):
                 "LOGIN_CA_FILE": test_users.ca_file,
             }
         route = LoginRoute.of(self.spec)
-        api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
+        api_account = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
         return {
             "LOGIN_ADDRESSES": route.address,
             "LOGIN_CA_FILE": route.ca_file,
@@ -106,6 +106,6 @@ class IdentityLogins(Logins):
             "LOGIN_CLIENT_TOKEN_FILE": route.login_client_token_file,
             "LOGIN_CLIENT_USER_ID": route.login_client_id,
             "LOGIN_APPLICATION_ID": route.client_id,
-            **(api if route.api_secret_file else {}),
+            **(api_account if route.api_secret_file else {}),
             "LOGIN_USERS": str(route.users),
         }

@@ -1,10 +1,8 @@
 """Checks whether sessions and tokens from before a fault still work after it.
 
-Three users log in before the fault. One then does nothing, one renews the tokens, and one revokes them. After recovery,
-valid tokens must work, and replaced or revoked ones must be refused.
-
-That is `ZitadelSessions`, for the users of our own test platform. On the user's platform, `OpenIdSessions` does the
-same with two logins of their test user. The engine calls `begin` before the fault, and `use_after_fault` after it.
+The engine calls `begin` before the fault, and `use_after_fault` after the recovery. Valid tokens must then work, and
+replaced or revoked ones must be refused. `ZitadelSessions` does that with the seeded users of our own test platform,
+and `OpenIdSessions` with a test user on the user's platform.
 """
 
 from __future__ import annotations
@@ -13,12 +11,12 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
 import aiohttp
 
-from chaosblink.clients.connections import Attempt, rotate_addresses
+from chaosblink.clients.connections import rotate_addresses
 from chaosblink.clients.https import session
 from chaosblink.clients.spec import Spec, read_secret_file
 from chaosblink.history import Operation, Outcome
@@ -38,7 +36,13 @@ from chaosblink.products.identity.login import (
     raise_unless_ok,
     userinfo_request,
 )
-from chaosblink.products.identity.login_path import log_in, run_login_steps, seeded_people, send_request
+from chaosblink.products.identity.login_path import (
+    log_in,
+    run_login_steps,
+    seeded_people,
+    send_request,
+    unrecorded_attempt,
+)
 from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 from chaosblink.products.identity.watched_login import WatchedLogin
 
@@ -59,9 +63,11 @@ def revoke_request(person: Person, tokens: Tokens) -> Request:
     return Request("revocation", "POST", "/oauth/v2/revoke", FORM_HEADERS, form)
 
 
-def introspection_request(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret: str = "") -> Request:
+def introspection_request(
+    person: Person, tokens: Tokens, api_client_id: str = API_CLIENT, api_secret: str = ""
+) -> Request:
     """Ask whose token this is, as an API does; the default for its secret is the login client's token."""
-    headers = FORM_HEADERS | basic_auth_header(api, api_secret or person.login_client_token)
+    headers = FORM_HEADERS | basic_auth_header(api_client_id, api_secret or person.login_client_token)
     form = urlencode({"token": tokens.access_token}).encode()
     return Request("introspection", "POST", "/oauth/v2/introspect", headers, form)
 
@@ -78,8 +84,8 @@ class SessionChecks:
     """Logins from before a fault, and the results of using them afterwards. This base class does nothing."""
 
     def __init__(self) -> None:
-        self._tokens: list[Tokens] = []
-        self._tried: list[Operation] = []
+        self._has_logged_in = False
+        self._results: list[Operation] = []
         self.via = ""
         """What the logins of this platform go through; empty until one has succeeded."""
 
@@ -89,34 +95,48 @@ class SessionChecks:
 
     def use_after_fault(self) -> list[Operation]:
         """Use each token and session once; return nothing if the users never logged in."""
-        if self._tokens:
+        if self._has_logged_in:
             asyncio.run(self._use_after_fault())
-        return self._tried
+        return self._results
 
     async def _begin(self) -> None:
-        """Log in, and keep the tokens."""
+        """Log in, keep the tokens, and set `_has_logged_in`."""
 
     async def _use_after_fault(self) -> None:
-        """Try the tokens."""
+        """Try the tokens, each through `_record`."""
 
-    async def _try(
-        self, whose: str, what: str, act: Callable[[], Awaitable[Any]], within_s: float | None = REQUEST_TIMEOUT_S
+    async def _record(
+        self,
+        login_label: str,
+        request_name: str,
+        run_check: Callable[[], Awaitable[Any]],
+        within_s: float | None = REQUEST_TIMEOUT_S,
     ) -> None:
-        """Run one check, and record it as an operation: `whose` names the login, and `what` the request."""
+        """Run one check, and record its result. It is `unknown` if the provider gave no decision."""
         outcome: Outcome = "ok"
         reason = ""
         start = time.monotonic_ns()
         try:
             async with asyncio.timeout(within_s):
-                await act()
+                await run_check()
         except IdentityAway as error:
             outcome, reason = "unknown", str(error)
         except LoginFailed as error:
             outcome, reason = "fail", str(error)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             outcome, reason = "unknown", type(error).__name__
-        self._tried.append(
-            Operation(whose, what, f"{whose}, {what}", start, start, time.monotonic_ns(), outcome, reason)
+        label = f"{login_label}, {request_name}"
+        self._results.append(
+            Operation(
+                login_label,
+                request_name,
+                label,
+                due=start,
+                start=start,
+                end=time.monotonic_ns(),
+                outcome=outcome,
+                reason=reason,
+            )
         )
 
 
@@ -136,7 +156,7 @@ class OpenIdSessions(SessionChecks):
             await self._revoked.revoke()
             await self._kept.log_in()
         self._kept.keep_alive()
-        self._tokens = [self._kept.tokens]
+        self._has_logged_in = True
         self.via = self._provider.via
 
     async def _use_after_fault(self) -> None:
@@ -145,93 +165,116 @@ class OpenIdSessions(SessionChecks):
             raise_if_unavailable("refresh", answer)
             _raise_unless_refused("refresh", answer)
 
-        await self._try("a session", "userinfo", self._kept.must_work, within_s=None)
-        if self._revoked.revoked:
-            await self._try("a revoked login", "refresh", is_refused)
-        await self._provider.end(self._kept.opened + self._revoked.opened, openid.CLIENT_CLEANUP_TIMEOUT_S)
+        await self._record("a session", "userinfo", self._kept.check_still_valid, within_s=None)
+        if self._revoked.is_revoked:
+            await self._record("a revoked login", "refresh", is_refused)
+        await self._provider.end(
+            self._kept.open_sessions + self._revoked.open_sessions, openid.CLIENT_CLEANUP_TIMEOUT_S
+        )
+
+
+class _HeldTokens(NamedTuple):
+    """The tokens that `ZitadelSessions` keeps through the fault."""
+
+    unused: Tokens
+    renewed: Tokens
+    replaced: Tokens
+    """Those that `renewed` has replaced."""
+    revoked: Tokens
+    from_forms: Tokens | None
+    """Those of a login through the HTML forms, if the platform has them."""
 
 
 class ZitadelSessions(SessionChecks):
-    """The three logins of one round at ZITADEL."""
+    """Three users log in at ZITADEL. One then does nothing, one renews the tokens, and one revokes them."""
 
     def __init__(self, route: LoginRoute) -> None:
         """OSError when a secret file or the CA cannot be read."""
         super().__init__()
         self._route = route
-        self._context = route.trust()
+        self._tls_context = route.trust()
         self._people = [replace(person, scope=f"{person.scope} offline_access") for person in seeded_people(route)[:3]]
-        self._api = route.api_client_id, read_secret_file(route.api_secret_file) if route.api_secret_file else ""
-        self._replaced = Tokens("", "")
-        """The second user's tokens from before their renewal."""
+        self._api_secret = read_secret_file(route.api_secret_file) if route.api_secret_file else ""
+        self._held: _HeldTokens | None = None
 
     async def _begin(self) -> None:
-        # `_tokens` gets those of the idle, the renewing and the revoking user, and then those of a login by the forms.
-        tokens = [await self._log_in(person) for person in self._people]
-        _, renewing, leaving = self._people
-        self._replaced = tokens[1]
-        tokens[1] = _tokens_after_refresh(await self._ask(refresh_request(renewing, self._replaced)), self._replaced)
-        raise_unless_ok("revocation", await self._ask(revoke_request(leaving, tokens[2])))
+        unused, replaced, revoked = [await self._log_in(person) for person in self._people]
+        idle_user, renewing_user, revoking_user = self._people
+        renewed = _tokens_after_refresh(await self._get_decision(refresh_request(renewing_user, replaced)), replaced)
+        raise_unless_ok("revocation", await self._get_decision(revoke_request(revoking_user, revoked)))
+        from_forms = None
         if self._route.forms:
-            steps = login_forms.login(self._people[0])
-            attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
-            tokens.append(
-                await run_login_steps(self._route, rotate_addresses(self._route.address), self._context, steps, attempt)
+            steps = login_forms.login(idle_user)
+            attempt = unrecorded_attempt("session", REQUEST_TIMEOUT_S)
+            from_forms = await run_login_steps(
+                self._route, rotate_addresses(self._route.address), self._tls_context, steps, attempt
             )
-        self._tokens = tokens
-        self.via = tokens[0].via
+        self._held = _HeldTokens(unused, renewed, replaced, revoked, from_forms)
+        self._has_logged_in = True
+        self.via = unused.via
 
     async def _use_after_fault(self) -> None:
-        await self._try_what_is_valid("a session", self._people[0], self._tokens[0])
-        await self._try_what_is_valid("a renewed login", self._people[1], self._tokens[1])
-        await self._try_what_is_refused("a revoked login", self._people[2], self._tokens[2])
-        await self._try_what_is_refused("a replaced token", self._people[1], self._replaced)
-        if self._route.forms:
-            await self._try(
-                "a login by the forms", "userinfo", lambda: self._must_work(userinfo_request(self._tokens[3]))
-            )
+        held = self._held
+        assert held is not None
+        idle_user, renewing_user, revoking_user = self._people
+        await self._check_valid_tokens("a session", idle_user, held.unused)
+        await self._check_valid_tokens("a renewed login", renewing_user, held.renewed)
+        await self._check_invalid_tokens("a revoked login", revoking_user, held.revoked)
+        await self._check_invalid_tokens("a replaced token", renewing_user, held.replaced)
+        if held.from_forms:
+            request = userinfo_request(held.from_forms)
+            await self._record("a login by the forms", "userinfo", lambda: self._must_work(request))
 
-    async def _try_what_is_valid(self, whose: str, person: Person, tokens: Tokens) -> None:
+    async def _check_valid_tokens(self, login_label: str, person: Person, tokens: Tokens) -> None:
         """Use userinfo, introspection, the session's next check and next login, and finally a renewal."""
 
         async def introspection() -> None:
-            answer = await self._ask(introspection_request(person, tokens, *self._api))
+            answer = await self._get_decision(
+                introspection_request(person, tokens, self._route.api_client_id, self._api_secret)
+            )
             if json_field("introspection", answer, "active") != "True":
                 raise LoginFailed("introspection:inactive")
             if json_field("introspection", answer, "sub") != tokens.subject:
                 raise LoginFailed("introspection:other-subject")
 
         async def renewal() -> None:
-            _tokens_after_refresh(await self._ask(refresh_request(person, tokens)), tokens)
+            _tokens_after_refresh(await self._get_decision(refresh_request(person, tokens)), tokens)
 
-        await self._try(whose, "userinfo", lambda: self._must_work(userinfo_request(tokens)))
-        await self._try(whose, "introspection", introspection)
-        await self._try(whose, "next login", lambda: self._log_in(person, tokens))
-        await self._try(
-            whose, "next check", lambda: self._must_work(password_check_request(person, tokens.session["sessionId"]))
+        await self._record(login_label, "userinfo", lambda: self._must_work(userinfo_request(tokens)))
+        await self._record(login_label, "introspection", introspection)
+        await self._record(login_label, "next login", lambda: self._log_in(person, tokens))
+        await self._record(
+            login_label,
+            "next check",
+            lambda: self._must_work(password_check_request(person, tokens.session["sessionId"])),
         )
-        await self._try(whose, "refresh", renewal)
+        await self._record(login_label, "refresh", renewal)
 
-    async def _try_what_is_refused(self, whose: str, person: Person, tokens: Tokens) -> None:
+    async def _check_invalid_tokens(self, login_label: str, person: Person, tokens: Tokens) -> None:
         async def introspection() -> None:
-            answer = await self._ask(introspection_request(person, tokens, *self._api))
+            answer = await self._get_decision(
+                introspection_request(person, tokens, self._route.api_client_id, self._api_secret)
+            )
             if json_field("introspection", answer, "active") != "False":
                 raise LoginFailed("introspection:active")
 
-        await self._try(whose, "userinfo", lambda: self._must_be_refused(userinfo_request(tokens)))
-        await self._try(whose, "introspection", introspection)
-        await self._try(whose, "refresh", lambda: self._must_be_refused(refresh_request(person, tokens)))
+        await self._record(login_label, "userinfo", lambda: self._must_be_refused(userinfo_request(tokens)))
+        await self._record(login_label, "introspection", introspection)
+        await self._record(login_label, "refresh", lambda: self._must_be_refused(refresh_request(person, tokens)))
 
     async def _log_in(self, person: Person, earlier: Tokens | None = None) -> Tokens:
-        attempt = Attempt("session", 0, 0, REQUEST_TIMEOUT_S)
-        return await log_in(self._route, rotate_addresses(self._route.address), self._context, person, attempt, earlier)
+        attempt = unrecorded_attempt("session", REQUEST_TIMEOUT_S)
+        return await log_in(
+            self._route, rotate_addresses(self._route.address), self._tls_context, person, attempt, earlier
+        )
 
     async def _must_work(self, request: Request) -> None:
-        raise_unless_ok(request.step, await self._ask(request))
+        raise_unless_ok(request.step, await self._get_decision(request))
 
     async def _must_be_refused(self, request: Request) -> None:
-        _raise_unless_refused(request.step, await self._ask(request))
+        _raise_unless_refused(request.step, await self._get_decision(request))
 
-    async def _ask(self, request: Request) -> Response:
+    async def _get_decision(self, request: Request) -> Response:
         """Return the identity's decision; IdentityAway if there is none.
 
         Without its database, ZITADEL rejects every token. So a rejection counts only if it is ready and repeats it.
@@ -246,7 +289,7 @@ class ZitadelSessions(SessionChecks):
         return answer
 
     async def _send(self, request: Request) -> Response:
-        async with session(rotate_addresses(self._route.address), self._context, limit=1) as client:
+        async with session(rotate_addresses(self._route.address), self._tls_context, limit=1) as client:
             answer = await send_request(client, self._route, request)
         raise_if_unavailable(request.step, answer)
         return answer
@@ -265,7 +308,7 @@ def _rejects_token(request: Request, answer: Response) -> bool:
 
 def _tokens_after_refresh(answer: Response, before: Tokens) -> Tokens:
     """Return the tokens of a renewal; LoginFailed when one is missing, or the refresh token was not replaced."""
-    access, fresh = (json_field("refresh", answer, f"{kind}_token") for kind in ("access", "refresh"))
-    if fresh == before.refresh_token:
+    access_token, refresh_token = (json_field("refresh", answer, f"{kind}_token") for kind in ("access", "refresh"))
+    if refresh_token == before.refresh_token:
         raise LoginFailed("refresh:not-replaced")
-    return replace(before, access_token=access, refresh_token=fresh)
+    return replace(before, access_token=access_token, refresh_token=refresh_token)

@@ -10,10 +10,11 @@ import re
 
 import aiohttp
 
-from chaosblink.clients.connections import Attempt
 from chaosblink.clients.quotes import NETWORK_POLICY_ADVICE, why_unanswered
 from chaosblink.products.identity.login import LoginFailed, Request, raise_unless_ok
-from chaosblink.products.identity.openid import VIA_PASSWORD_GRANT, OpenIdPath
+from chaosblink.products.identity.login_path import unrecorded_attempt
+from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.identity.openid_steps import VIA_PASSWORD_GRANT
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.server import discovery_path
 
@@ -49,9 +50,9 @@ def try_all_logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
     return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.via})
 
 
-def warn_of_too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
+def warn_of_too_few_users(route: OpenIdRoute, learned: dict[str, str]) -> list[str]:
     """Return a warning if ZITADEL has few test users: each password check reads all of that user's earlier ones."""
-    if seen.get("through", VIA_PASSWORD_GRANT) == VIA_PASSWORD_GRANT:
+    if learned.get("through", VIA_PASSWORD_GRANT) == VIA_PASSWORD_GRANT:
         return []
     if (users := len(OpenIdPath(route).accounts)) >= MIN_ZITADEL_USERS:
         return []
@@ -61,29 +62,31 @@ def warn_of_too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]
 
 async def _first_login_problem(provider: OpenIdPath, route: OpenIdRoute) -> str:
     """Return why the provider cannot be reached, or why a test user cannot log in; empty if all can."""
-    attempt = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery")  # only its `step` is used, for the messages
-    who = ""  # the beginning of a message; empty until the provider has answered
+    attempt = unrecorded_attempt("check", LOGIN_WITHIN_S)
+    attempt.step = "discovery"  # each request of a login updates this, so that a message can name the step
+    failing_user = ""  # the beginning of a message; empty until the provider has answered
     try:
         configuration = await asyncio.wait_for(
             provider.ask(Request("discovery", "GET", discovery_path(route.issuer))), REACHED_WITHIN_S
         )
         raise_unless_ok("discovery", configuration)
         for number, account in enumerate(provider.accounts, start=1):
-            who = f"test user {number} cannot log in: "
+            failing_user = f"test user {number} cannot log in: "
             await asyncio.wait_for(provider.log_in_and_out(account, attempt), LOGIN_WITHIN_S)
     except LoginFailed as error:
         message = provider.without_secrets(error.said)
-        fitting = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {message}", re.IGNORECASE))
-        problem = f'{who}{error} "{message}"' if message else f"{who}{error}"
-        return "; ".join(filter(None, (problem, next(fitting, ""))))
+        remedies = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {message}", re.IGNORECASE))
+        problem = f'{failing_user}{error} "{message}"' if message else f"{failing_user}{error}"
+        return "; ".join(filter(None, (problem, next(remedies, ""))))
     except TimeoutError:
-        if not who:
+        if not failing_user:
             return f"its pods answer, but its Service does not; check service, and {NETWORK_POLICY_ADVICE}"
         if attempt.step == "page":
-            return f"{who}login_service does not answer; check its pods, and {NETWORK_POLICY_ADVICE}"
-        return f"{who}the provider is reachable, but the step `{attempt.step}` got no answer in {LOGIN_WITHIN_S:g} s"
+            return f"{failing_user}login_service does not answer; check its pods, and {NETWORK_POLICY_ADVICE}"
+        timed_out = f"the step `{attempt.step}` got no answer in {LOGIN_WITHIN_S:g} s"
+        return f"{failing_user}the provider is reachable, but {timed_out}"
     except (aiohttp.ClientError, OSError, ValueError) as error:
-        return f"{who}{attempt.step}: {why_unanswered(error, 'check ca.crt')}"
+        return f"{failing_user}{attempt.step}: {why_unanswered(error, 'check ca.crt')}"
     finally:
         await provider.close()
     return ""

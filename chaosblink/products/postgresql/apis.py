@@ -1,9 +1,10 @@
 """Reads the HTTP APIs of Patroni and etcd, for the rules that predict a failover of PostgreSQL.
 
 The user rarely says whether an API has TLS, so both schemes are tried. A login is sent only if the server asks for it.
-`service` holds the settings and secrets of PostgreSQL's *entry* (its section of the user's platform file), under names
-such as `patroni_password` or `etcd_ca.crt`. `product` is that prefix, and the *account* is the entry's list of secrets.
-`NotChecked` tells the user which of them is missing.
+
+`service` holds the settings and secrets from PostgreSQL's section of the user's platform file. Their keys begin with
+the `api_name`, as in `patroni_password` or `etcd_ca.crt`. `NotChecked` tells the user which of them is missing.
+`passwords.login` keeps a refused password from being tried again, which could lock its user out.
 """
 
 from __future__ import annotations
@@ -57,30 +58,30 @@ class Address:
     scheme: str = ""
 
     @classmethod
-    def of(cls, written: str) -> Address:
+    def parse(cls, text: str) -> Address:
         """Take a port, a host with its port, or a URL."""
-        if written.isdigit():
-            return cls(int(written))
-        url = httpx.URL(written if "//" in written else f"//{written}")
+        if text.isdigit():
+            return cls(int(text))
+        url = httpx.URL(text if "//" in text else f"//{text}")
         return cls(url.port or (443 if url.scheme == "https" else 80), url.host, url.scheme)
 
 
 class EtcdNeedsLogin(NotChecked):
     """An etcd with users refuses an anonymous request, as its newer releases do for the list of members."""
 
-    def __init__(self, at: Address) -> None:
-        how = (
+    def __init__(self, address: Address) -> None:
+        remedy = (
             "name it as `etcd` in the entry, with etcd_username and etcd_password in the account; "
             "for --from, set ETCDCTL_ENDPOINTS, ETCDCTL_USER and ETCDCTL_PASSWORD"
         )
-        super().__init__(f"etcd on {at.host} lists its members only after a login", how)
-        self.at = at
+        super().__init__(f"etcd on {address.host} lists its members only after a login", remedy)
+        self.address = address
         """The address with the scheme that has answered."""
 
 
 def configured_addresses(service: Service, key: str) -> list[Address]:
     """Return the addresses that a key of the entry lists."""
-    return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
+    return [Address.parse(each) for each in service.value(key).replace(",", " ").split()]
 
 
 def run_on_server(target: Any, server: Instance, *words: str) -> str:
@@ -91,22 +92,24 @@ def run_on_server(target: Any, server: Instance, *words: str) -> str:
     return ""
 
 
-def fetch_json(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
+def fetch_json(service: Service, api_name: str, address: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
     """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
     errors: list[httpx.HTTPError] = []
-    for scheme in [at.scheme] if at.scheme else _schemes(service, product):
-        base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
+    for scheme in [address.scheme] if address.scheme else _schemes(service, api_name):
+        base = httpx.URL(scheme=scheme, host=address.host, port=address.port)
         try:
-            with _client(service, product, base) as api:
-                return {path: _request_json(api, method, path, service, product) for path in paths}
+            with _client(service, api_name, base) as client:
+                return {path: _request_json(client, method, path, service, api_name) for path in paths}
         except httpx.TimeoutException:
             raise  # the other scheme would time out too
         except httpx.HTTPError as error:
             message = str(error)  # httpx passes on OpenSSL's errors only as text
             if "CERTIFICATE" in message or "ALERT" in message:
                 we_distrust_server = "VERIFY" in message  # otherwise, the server wants a client certificate
-                needs = f"{product}_ca.crt" if we_distrust_server else f"{product}_cert and {product}_key"
-                raise NotChecked(f"TLS to {base} fails: {one_line(error)}", f"add {needs} to the account") from None
+                missing_keys = f"{api_name}_ca.crt" if we_distrust_server else f"{api_name}_cert and {api_name}_key"
+                raise NotChecked(
+                    f"TLS to {base} fails: {one_line(error)}", f"add {missing_keys} to the account"
+                ) from None
             is_unreachable = isinstance(error, httpx.ConnectError) and "SSL" not in message
             if is_unreachable:
                 raise
@@ -114,56 +117,60 @@ def fetch_json(service: Service, product: str, at: Address, *paths: str, method:
     raise errors[0]
 
 
-def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
+def ask_etcd_as_user(service: Service, address: Address, path: str) -> Json:
     """Log in to etcd once, and return the JSON of a path. Like etcdctl, check the name in its certificate."""
-    if at.scheme == "http" and service.has("etcd_cert"):
-        raise NotChecked(f"etcd on {at.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert")
+    if address.scheme == "http" and service.has("etcd_cert"):
+        raise NotChecked(
+            f"etcd on {address.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert"
+        )
     login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
-    how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
-    refused = partial(NotChecked, grant=how)
+    remedy = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
+    new_refusal = partial(NotChecked, grant=remedy)
     with (
-        passwords.guard_login(login["name"], login["password"], (at.host, at.port), refused),
-        _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api,
+        passwords.guard_login(login["name"], login["password"], (address.host, address.port), new_refusal),
+        _client(
+            service, "etcd", httpx.URL(scheme=address.scheme, host=address.host, port=address.port), checks_name=True
+        ) as client,
     ):
         try:
-            answer = api.post("/v3/auth/authenticate", json=login)
+            answer = client.post("/v3/auth/authenticate", json=login)
         except httpx.ConnectError as error:
-            how = "give `etcd` a name that its certificate has"
-            raise NotChecked(f"no login to etcd on {at.host}: {one_line(error)}", how) from None
+            remedy = "give `etcd` a name that its certificate has"
+            raise NotChecked(f"no login to etcd on {address.host}: {one_line(error)}", remedy) from None
         with suppress(ValueError, LookupError, TypeError):  # a failed login has no token, and is judged below
-            answer = api.post(path, headers={"Authorization": answer.json()["token"]})
+            answer = client.post(path, headers={"Authorization": answer.json()["token"]})
             if answer.is_success:
                 return dict(answer.json())
         if not answer.is_client_error:
             raise httpx.DecodingError(f"status {answer.status_code}")
-        raise refused(f"etcd on {at.host} refuses the login")
+        raise new_refusal(f"etcd on {address.host} refuses the login")
 
 
-def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
-    context = _tls_context(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+def _client(service: Service, api_name: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
+    context = _tls_context(service, api_name) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname |= checks_name
     return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_NO_KEEPALIVE, trust_env=False)
 
 
-def _request_json(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Json:
+def _request_json(client: httpx.Client, method: str, path: str, service: Service, api_name: str) -> Json:
     """Return the JSON of one path. The login is sent only if the server asks for it."""
-    url = api.base_url
-    user_key, password_key = f"{product}_username", f"{product}_password"
-    needs = f"{user_key} and {password_key}" if product == "patroni" else f"{product}_cert and {product}_key"
-    refused = partial(NotChecked, grant=f"give the account a valid {needs}")
-    answer = api.request(method, path)
+    url = client.base_url
+    user_key, password_key = f"{api_name}_username", f"{api_name}_password"
+    missing_keys = f"{user_key} and {password_key}" if api_name == "patroni" else f"{api_name}_cert and {api_name}_key"
+    new_refusal = partial(NotChecked, grant=f"give the account a valid {missing_keys}")
+    answer = client.request(method, path)
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(user_key):
         account = service.value(user_key), service.value(password_key)
-        with passwords.guard_login(*account, (url.host, url.port or 0), refused):
-            answer = api.request(
+        with passwords.guard_login(*account, (url.host, url.port or 0), new_refusal):
+            answer = client.request(
                 method, path, auth=account, extensions=patroni_login.login_guard_extensions(url, service)
             )
             if answer.status_code == httpx.codes.UNAUTHORIZED:
-                raise refused(f"{url} refuses the login")
-    if product == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
-        raise EtcdNeedsLogin(Address.of(str(api.base_url)))
+                raise new_refusal(f"{url} refuses the login")
+    if api_name == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
+        raise EtcdNeedsLogin(Address.parse(str(client.base_url)))
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
-        raise refused(f"{url} refuses the login")
+        raise new_refusal(f"{url} refuses the login")
     if answer.is_client_error:  # Patroni sends its usual page with a 503, so a server error is parsed below
         raise httpx.DecodingError(f"status {answer.status_code}")
     try:
@@ -172,23 +179,23 @@ def _request_json(api: httpx.Client, method: str, path: str, service: Service, p
         raise httpx.DecodingError(f"status {answer.status_code} without JSON") from None
 
 
-def _schemes(service: Service, product: str) -> tuple[str, ...]:
+def _schemes(service: Service, api_name: str) -> tuple[str, ...]:
     """Return the schemes to try. An API that has a CA of its own never gets its login in plain text."""
-    if service.has(f"{product}_ca.crt"):
+    if service.has(f"{api_name}_ca.crt"):
         return ("https",)
     return ("https", "http") if service.ca_file else ("http", "https")
 
 
-def _tls_context(service: Service, product: str) -> ssl.SSLContext:
+def _tls_context(service: Service, api_name: str) -> ssl.SSLContext:
     """Return the TLS context for an API. With the user's own CA any name is accepted, since we ask by address."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     files = service.files
     try:
-        trusted = service.value(f"{product}_ca.crt") or service.value("ca.crt") or system_certificates()
+        trusted = service.value(f"{api_name}_ca.crt") or service.value("ca.crt") or system_certificates()
         context.load_verify_locations(cadata=trusted)
         context.check_hostname = _is_system_bundle(trusted)
-        if certificate := files.get(f"{product}_cert"):
-            context.load_cert_chain(certificate, files.get(f"{product}_key"), password="")
+        if certificate := files.get(f"{api_name}_cert"):
+            context.load_cert_chain(certificate, files.get(f"{api_name}_key"), password="")
     except (OSError, ValueError, TypeError) as error:
         raise NotChecked(
             f"the files for TLS cannot be used: {one_line(error)}", "name PEM files without a passphrase"
@@ -206,7 +213,7 @@ def _is_system_bundle(trusted: str) -> bool:
 class PatroniReader:
     """A reader for one Patroni's status, its view of the cluster and its configuration. Silence gives no pages."""
 
-    at: Address
+    address: Address
     is_a_guess: bool = False
     """Whether it is only the usual port. At a shared address, that may be another program's."""
 
@@ -218,25 +225,25 @@ class PatroniReader:
         refusal = None
         try:
             with suppress(httpx.HTTPError):
-                if direct := self._from_here(target, server):
-                    return fetch_json(service, "patroni", direct, *paths)
+                if address := self._address_from_here(target, server):
+                    return fetch_json(service, "patroni", address, *paths)
         except NotChecked as error:
             refusal = error
-        is_on_server = not self.at.host
+        is_on_server = not self.address.host
         if is_on_server:
             with suppress(ValueError, TypeError):
-                words = "python3", "-c", _PRINT_PAGES_SCRIPT, f"localhost:{self.at.port}", *paths
+                words = "python3", "-c", _PRINT_PAGES_SCRIPT, f"localhost:{self.address.port}", *paths
                 return dict(json.loads(run_on_server(target, server, *words)))
         if refusal:
             raise refusal
         return {}
 
-    def _from_here(self, target: Target, server: Instance) -> Address | None:
+    def _address_from_here(self, target: Target, server: Instance) -> Address | None:
         """Return the API's address from this machine; None if another server's Patroni might answer there."""
-        if self.at.host:
-            return self.at
-        forwarded = target.forwarded(server, self.at.port)
+        if self.address.host:
+            return self.address
+        forwarded = target.forwarded(server, self.address.port)
         is_shared = sum(instance.address == server.address for instance in target.instances(server.component)) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None
-        return Address(forwarded or self.at.port, server.address, self.at.scheme)
+        return Address(forwarded or self.address.port, server.address, self.address.scheme)

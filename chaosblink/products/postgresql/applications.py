@@ -97,18 +97,24 @@ def _connection_options(spec: Spec) -> dict[str, object]:
     """Return the connection parameters of a stock client."""
     route = PostgresqlRoute.of(spec)
     # The sweeper cancels abandoned writes. It finds ours by this name, because the library's COMMIT has no comment.
-    name = own_sweeper().name
-    listed = split_hosts(route.address, route.port)
-    hosts = ",".join(host for host, _ in listed)
-    ports = ",".join(str(port) for _, port in listed)
-    place = {"host": hosts, "port": ports, "dbname": route.database, "application_name": name}
+    application_name = own_sweeper().name
+    hosts_and_ports = split_hosts(route.address, route.port)
+    hosts = ",".join(host for host, _ in hosts_and_ports)
+    ports = ",".join(str(port) for _, port in hosts_and_ports)
+    options = {"host": hosts, "port": ports, "dbname": route.database, "application_name": application_name}
     service = spec.services.get("postgresql", Service())
-    place |= {key: service.value(key) for key in TIMEOUTS if service.has(key)}
+    options |= {key: service.value(key) for key in TIMEOUTS if service.has(key)}
     user, password = route.credentials()
     account = {"user": user, "password": password, "client_encoding": "UTF8"}
     # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
-    pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}
-    return {**place, **account, **platform_tls_parameters(), **route.own(route.address, route.port), **pooled}
+    for_old_pooler = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}
+    return {
+        **options,
+        **account,
+        **platform_tls_parameters(),
+        **route.parameters_from_platform_file(route.address, route.port),
+        **for_old_pooler,
+    }
 
 
 def make_table(spec: Spec) -> None:

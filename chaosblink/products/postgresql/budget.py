@@ -42,32 +42,38 @@ LOGIN_REFUSED = "authentication failed"
 class Budget:
     """The connections to one address.
 
-    A fifth of them is a reserve, in case the address leads to a new server while the old one holds all others.
-    One reserved connection is released after 4 s without a successful write, the next after 8 s, and so on.
+    A client gets a connection from `connect`. It calls `note_successful_write` after each write, and `abandon` before
+    it cuts a connection whose statement has timed out. The limit covers connections in use, logins, and abandoned ones
+    of both.
+
+    A fifth of the limit is a reserve, in case the address leads to a new server while the old one holds all others. One
+    reserved connection is released after 4 s without a successful write, the next after 8 s, and so on.
     """
 
     def __init__(self, address: str, port: int, limit: int) -> None:
-        self._place = (address, port)
+        self._host_and_port = (address, port)
         self._limit = limit
         self._reserve = limit // 5
-        self._served_at = time.monotonic()
+        self._last_success_at = time.monotonic()
         """When a write last succeeded."""
         self._in_use: WeakSet[Connection] = WeakSet()
         self._logins: set[asyncio.Task[Connection]] = set()
         """The logins under way."""
-        self._giving_up: set[asyncio.Task[None]] = set()
+        self._abandoned_logins: set[asyncio.Task[None]] = set()
         """A task for each login that its client has stopped waiting for."""
-        self._abandoned: list[socket.socket] = []
+        self._abandoned_sockets: list[socket.socket] = []
         """Copies of the sockets of cut connections, which show when the server closes its end."""
         self._queue: list[object] = []
         """A token for each client that waits for room, the newest last."""
-        self._liveness: asyncio.Task[bool] | None = None
+        self._liveness_test: asyncio.Task[bool] | None = None
         """The latest test of whether the server accepts connections at all."""
-        self._tested_at = -inf
+        self._liveness_tested_at = -inf
         self._lock = threading.Lock()  # health queries come from several threads, each with its own event loop
 
-    async def connect(self, log_in: Callable[[], Coroutine[Any, Any, Connection]], counts: bool) -> Connection:
-        """Wait for room and log in. Unless the connection `counts`, it takes room only once it is abandoned."""
+    async def connect(
+        self, log_in: Callable[[], Coroutine[Any, Any, Connection]], counts_while_in_use: bool
+    ) -> Connection:
+        """Wait for room and log in. Without `counts_while_in_use`, the connection takes room only once abandoned."""
         await self._wait_for_room()
         login = asyncio.create_task(log_in())
         liveness = None
@@ -81,12 +87,12 @@ class Budget:
             if login.cancelling():  # the event loop is ending
                 self._logins.discard(login)
             else:  # only this client has timed out, and the server may still hold its login
-                giving_up = asyncio.create_task(self._give_up(login, liveness))
-                self._giving_up.add(giving_up)
-                giving_up.add_done_callback(partial(self._forget, login))
+                watcher = asyncio.create_task(self._count_until_login_ends(login, liveness))
+                self._abandoned_logins.add(watcher)
+                watcher.add_done_callback(partial(self._forget_login, login))
             raise
         self._logins.discard(login)
-        if counts:
+        if counts_while_in_use:
             self._in_use.add(login.result())
         return login.result()
 
@@ -94,47 +100,49 @@ class Budget:
         """Go on counting a connection that is about to be cut under its statement."""
         self._in_use.discard(connection)
         with self._lock, suppress(OSError, psycopg.Error):  # it is already closed
-            self._abandoned.append(socket.socket(fileno=os.dup(connection.pgconn.socket)))
+            self._abandoned_sockets.append(socket.socket(fileno=os.dup(connection.pgconn.socket)))
 
-    def served(self) -> None:
+    def note_successful_write(self) -> None:
         """Note that a write has succeeded, and refill the reserve from the connections that are not abandoned."""
-        usable = self._limit - self._still_held() - len(self._giving_up)
+        usable = self._limit - self._count_held_by_server() - len(self._abandoned_logins)
         self._reserve = usable // 5
-        self._served_at = time.monotonic()
+        self._last_success_at = time.monotonic()
 
     @property
-    def is_spent(self) -> bool:
+    def is_exhausted(self) -> bool:
         """Whether clients wait because of connections that the server still holds."""
-        return bool(self._queue and (self._abandoned or self._giving_up))
+        return bool(self._queue and (self._abandoned_sockets or self._abandoned_logins))
 
     async def _wait_for_room(self) -> None:
         """Wait until a connection is free. The newest client goes first, because the oldest has no time left."""
-        self._queue.append(turn := object())
+        self._queue.append(ticket := object())
         try:
-            while not (self._queue[-1] is turn and self._has_room()):
+            while not (self._queue[-1] is ticket and self._has_room()):
                 await asyncio.sleep(_POLL_INTERVAL_S)
         finally:
-            self._queue.remove(turn)
+            self._queue.remove(ticket)
 
     def _has_room(self) -> bool:
-        outage_s = time.monotonic() - self._served_at
+        outage_s = time.monotonic() - self._last_success_at
         released = int(log2(max(1, outage_s / 2)))  # 1 after 4 s, 2 after 8 s, 3 after 16 s
         reserved = max(0, self._reserve - released)
-        used = self._still_held() + len(self._logins) + sum(not each.closed for each in self._in_use)
+        used = self._count_held_by_server() + len(self._logins) + sum(not each.closed for each in self._in_use)
         return used < self._limit - reserved
 
-    def _still_held(self) -> int:
+    def _count_held_by_server(self) -> int:
         """Return how many abandoned connections the server holds. Keepalives end those to a machine that is gone."""
         with self._lock:
-            for sock in list(self._abandoned):
+            for sock in list(self._abandoned_sockets):
                 try:
                     sock.getpeername()  # fails once the server has closed its end too
                 except OSError:
-                    self._abandoned.remove(sock)
+                    self._abandoned_sockets.remove(sock)
                     sock.close()
-            return len(self._abandoned)
+            return len(self._abandoned_sockets)
 
-    async def _give_up(self, login: asyncio.Task[Connection], liveness: asyncio.Task[bool] | None) -> None:
+    async def _count_until_login_ends(
+        self, login: asyncio.Task[Connection], liveness: asyncio.Task[bool] | None
+    ) -> None:
         """Keep counting an abandoned login until it ends, if the server is alive and so still holds it.
 
         A paused PgBouncer does that before its `auth_query`. A frozen server accepts no connection, and to count its
@@ -145,25 +153,25 @@ class Budget:
             with suppress(psycopg.Error):
                 await (await login).close()
 
-    def _forget(self, login: asyncio.Task[Connection], giving_up: asyncio.Task[None]) -> None:
+    def _forget_login(self, login: asyncio.Task[Connection], watcher: asyncio.Task[None]) -> None:
         login.cancel()
         self._logins.discard(login)
-        self._giving_up.discard(giving_up)
+        self._abandoned_logins.discard(watcher)
 
     def _test_liveness(self) -> asyncio.Task[bool]:
         """Return a test of whether the server is alive. A running or a recent test is reused."""
-        last, now = self._liveness, time.monotonic()
-        is_ours = last and last.get_loop() is asyncio.get_running_loop()
-        if not last or not is_ours or (last.done() and now - self._tested_at > _SLOW_LOGIN_S):
-            last = asyncio.create_task(self._accepts())
-            self._liveness, self._tested_at = last, now
-        return last
+        test, now = self._liveness_test, time.monotonic()
+        is_in_this_loop = test and test.get_loop() is asyncio.get_running_loop()
+        if not test or not is_in_this_loop or (test.done() and now - self._liveness_tested_at > _SLOW_LOGIN_S):
+            test = asyncio.create_task(self._server_answers())
+            self._liveness_test, self._liveness_tested_at = test, now
+        return test
 
-    async def _accepts(self) -> bool:
+    async def _server_answers(self) -> bool:
         """Ask whether the server speaks TLS, which even a paused pooler answers at once."""
         with suppress(OSError):
             async with asyncio.timeout(_LIVENESS_TIMEOUT_S):
-                reader, writer = await asyncio.open_connection(*self._place)
+                reader, writer = await asyncio.open_connection(*self._host_and_port)
                 try:
                     writer.write(SSL_REQUEST)
                     return bool(await reader.read(1))
@@ -179,28 +187,28 @@ _budgets: dict[tuple[str, str, int], Budget] = {}
 class Budgets:
     """One client's view of the budgets that all clients of a `group` share within this process."""
 
-    def __init__(self, group: str, limit: int, counts: bool = True) -> None:
+    def __init__(self, group: str, limit: int, counts_while_in_use: bool = True) -> None:
         self._group = group
         self._limit = limit
-        self._counts = counts
+        self._counts_while_in_use = counts_while_in_use
         """Whether connections in use count against the limit too, or only abandoned ones."""
-        self._of: WeakKeyDictionary[Connection, Budget] = WeakKeyDictionary()
+        self._by_connection: WeakKeyDictionary[Connection, Budget] = WeakKeyDictionary()
 
-    def of(self, connection: Connection) -> Budget:
+    def budget_of(self, connection: Connection) -> Budget:
         """Return the budget of a connection that `connect` has made."""
-        return self._of[connection]
+        return self._by_connection[connection]
 
     @property
-    def are_spent(self) -> bool:
+    def is_any_exhausted(self) -> bool:
         """Whether clients wait at some address because of connections that its server still holds."""
-        return any(budget.is_spent for key, budget in list(_budgets.items()) if key[0] == self._group)
+        return any(budget.is_exhausted for key, budget in list(_budgets.items()) if key[0] == self._group)
 
     async def connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
         """Try each host of libpq's parameters in turn, within that host's budget, until one refuses the password."""
         errors: list[psycopg.Error] = []
-        for one in split_by_host(options):
+        for host_options in split_by_host(options):
             try:
-                return await self._connect(log_in, one)
+                return await self._connect(log_in, host_options)
             except psycopg.Error as error:
                 errors.insert(0, error)  # the last host's error comes first, and gives its type to the combined one
                 if LOGIN_REFUSED in str(error):
@@ -210,16 +218,18 @@ class Budgets:
         raise type(errors[0])("\n".join(map(str, errors)))
 
     async def _connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
-        place = options.get("hostaddr") or options["host"], int(options["port"])
-        if (key := (self._group, *place)) not in _budgets:
-            _budgets[key] = Budget(*place, self._limit)
+        host_and_port = options.get("hostaddr") or options["host"], int(options["port"])
+        if (key := (self._group, *host_and_port)) not in _budgets:
+            _budgets[key] = Budget(*host_and_port, self._limit)
         try:
             async with asyncio.timeout(options["connect_timeout"]):
-                made = await _budgets[key].connect(partial(log_in, **options | _NO_TIMEOUT), self._counts)
+                connection = await _budgets[key].connect(
+                    partial(log_in, **options | _NO_TIMEOUT), self._counts_while_in_use
+                )
         except TimeoutError:
             raise psycopg.errors.ConnectionTimeout("connection timeout expired") from None
-        self._of[made] = _budgets[key]
-        return made
+        self._by_connection[connection] = _budgets[key]
+        return connection
 
 
 def split_by_host(options: Options) -> list[Options]:

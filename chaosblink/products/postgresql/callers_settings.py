@@ -34,17 +34,19 @@ def resolve_parameters(written: Mapping[str, str]) -> dict[str, str]:
     with libpq.pg_variables_hidden():
         os.environ.update(variables)
         try:
-            link = pq.PGconn.connect_start(os.fsencode(make_conninfo("", **written, **{_INVALID_PARAMETER: "never"})))
+            connection = pq.PGconn.connect_start(
+                os.fsencode(make_conninfo("", **written, **{_INVALID_PARAMETER: "never"}))
+            )
         finally:
             for name in variables:
                 os.environ.pop(name, None)
     try:
-        error = " ".join(link.error_message.decode(errors="replace").split())
+        error = " ".join(connection.error_message.decode(errors="replace").split())
         failed_as_planned = _INVALID_PARAMETER in error
         if not failed_as_planned:
             raise ValueError(f"libpq refuses its settings ({error}); correct the URL, the service file or PG*")
-        chosen = (each for each in link.info if each.val and each.val != each.compiled)
+        chosen = (each for each in connection.info if each.val and each.val != each.compiled)
         parameters = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
     finally:
-        link.finish()
+        connection.finish()
     return {name: value for name, value in parameters.items() if name != _INVALID_PARAMETER and value != _UNSET}

@@ -103,26 +103,30 @@ def concerns(
     budget: int = WAITING_LIMIT,
 ) -> Iterator[Concern]:
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
-    found: list[Concern] = []
+    all_concerns: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
-        with route.connect(server) as link:
-            found += _if_allowed("logical replication slots", _check_slots(link))
-    with route.connect(leader) as link:
-        found += _if_allowed("the account's timeouts", _check_timeouts(link))
-        link.execute("SET statement_timeout = 0")  # only now, because the check above reads the account's own value
-        found += _if_allowed("publications", _check_publications(link, route))
-        found += _check_transaction_defaults(link)
-        found += _if_allowed("the password's expiry", _check_password_expiry(link, route, demand))
-        found += _if_allowed("free connections", _check_free_sessions(link, budget))
-        found += _if_allowed("abandoned writes, which cannot be cancelled", _try_query(link, CANCEL_NOTHING))
-        found += _if_allowed("event triggers", _try_query(link, EVENT_TRIGGERS))
+        with route.connect(server) as connection:
+            all_concerns += _if_allowed("logical replication slots", _check_slots(connection))
+    with route.connect(leader) as connection:
+        all_concerns += _if_allowed("the account's timeouts", _check_timeouts(connection))
+        connection.execute(
+            "SET statement_timeout = 0"
+        )  # only now, because the check above reads the account's own value
+        all_concerns += _if_allowed("publications", _check_publications(connection, route))
+        all_concerns += _check_transaction_defaults(connection)
+        all_concerns += _if_allowed("the password's expiry", _check_password_expiry(connection, route, demand))
+        all_concerns += _if_allowed("free connections", _check_free_sessions(connection, budget))
+        all_concerns += _if_allowed(
+            "abandoned writes, which cannot be cancelled", _try_query(connection, CANCEL_NOTHING)
+        )
+        all_concerns += _if_allowed("event triggers", _try_query(connection, EVENT_TRIGGERS))
         if len(servers) > 1:
             for what, query in STANDBY_QUERIES.items():
-                found += _if_allowed(what, _try_query(link, query))
-        if not any(isinstance(concern, Obstacle) for concern in found):
-            found += _try_scratch_tables(link, route)
-            found += _try_service_sessions(route)
-    yield from found
+                all_concerns += _if_allowed(what, _try_query(connection, query))
+        if not any(isinstance(concern, Obstacle) for concern in all_concerns):
+            all_concerns += _try_scratch_tables(connection, route)
+            all_concerns += _try_service_sessions(route)
+    yield from all_concerns
 
 
 def _if_allowed(what: str, check: Iterable[Concern]) -> list[Concern]:
@@ -133,90 +137,96 @@ def _if_allowed(what: str, check: Iterable[Concern]) -> list[Concern]:
         return [Concern(f"not checked: {what} ({one_line(error)})")]
 
 
-def _try_query(link: Connection, query: str) -> Iterator[Concern]:
+def _try_query(connection: Connection, query: str) -> Iterator[Concern]:
     """Run a query only to see whether it is refused. It is a generator, so that it runs within `_if_allowed`."""
-    link.execute(query.encode())
+    connection.execute(query.encode())
     yield from ()
 
 
-def _joined_names_if_allowed(link: Connection, query: str, *values: object) -> str:
+def _joined_names_if_allowed(connection: Connection, query: str, *values: object) -> str:
     """Return the same as `_joined_names`, or nothing if the server refuses; a surrounding transaction goes on."""
     try:
-        with link.transaction():
-            return _joined_names(link, query, *values)
+        with connection.transaction():
+            return _joined_names(connection, query, *values)
     except QUERY_REFUSALS:
         return ""
 
 
-def _joined_names(link: Connection, query: str, *values: object) -> str:
+def _joined_names(connection: Connection, query: str, *values: object) -> str:
     """Return the first column of a query's rows, joined by commas."""
-    return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
+    return ", ".join(row[0] for row in connection.execute(query.encode(), values or None))
 
 
-def _use_scratch_schema(link: Connection, route: PostgresqlRoute) -> None:
+def _use_scratch_schema(connection: Connection, route: PostgresqlRoute) -> None:
     """Make the tables' schema the current one until this transaction ends."""
     if route.schema:
-        link.execute("SELECT set_config('search_path', quote_ident(%s), true)", [route.schema])
+        connection.execute("SELECT set_config('search_path', quote_ident(%s), true)", [route.schema])
 
 
-def _check_publications(link: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
+def _check_publications(connection: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
     harm = "would publish the scratch tables, and a subscriber that lacks them stops"
-    if names := _joined_names(link, PUBLICATIONS_OF_ALL_TABLES):
+    if names := _joined_names(connection, PUBLICATIONS_OF_ALL_TABLES):
         yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {USE_OWN_DATABASE}")
-    with link.transaction() if route.schema else nullcontext():
-        _use_scratch_schema(link, route)
-        has_schema_publications = link.info.server_version >= 150000
-        names = _joined_names(link, PUBLICATIONS_OF_SCHEMA) if has_schema_publications else ""
-        schema = names and _joined_names(link, "SELECT current_schema()")
+    with connection.transaction() if route.schema else nullcontext():
+        _use_scratch_schema(connection, route)
+        has_schema_publications = connection.info.server_version >= 150000
+        names = _joined_names(connection, PUBLICATIONS_OF_SCHEMA) if has_schema_publications else ""
+        schema = names and _joined_names(connection, "SELECT current_schema()")
     if names:
         remedy = "name another `schema`" if route.schema else "put another schema first in the account's search_path"
         yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
 
 
-def _check_slots(link: Connection) -> Iterator[Concern]:
-    for slot, plugin in link.execute(SLOTS_FOR_ALL_TABLES):
+def _check_slots(connection: Connection) -> Iterator[Concern]:
+    for slot, plugin in connection.execute(SLOTS_FOR_ALL_TABLES):
         decodes = f"the logical replication slot {slot} decodes every table with {plugin}"
         yield Obstacle(f"{decodes}, so its consumer would get the scratch rows; {USE_OWN_DATABASE}")
 
 
-def _check_transaction_defaults(link: Connection) -> Iterator[Concern]:
+def _check_transaction_defaults(connection: Connection) -> Iterator[Concern]:
     for name, needed, effect in (
         ("default_transaction_read_only", "off", "every write would fail"),
         ("default_transaction_isolation", "read committed", "concurrent writes would fail without a fault"),
     ):
-        if (value := _joined_names(link, f"SHOW {name}")) != needed:
+        if (value := _joined_names(connection, f"SHOW {name}")) != needed:
             yield Obstacle(
                 f"{name} is {value}, so {effect}; use a separate account with ALTER ROLE ... SET {name} = '{needed}'"
             )
 
 
-def _check_timeouts(link: Connection) -> Iterator[Concern]:
-    for name, value in link.execute(TIMEOUTS_BELOW, [SHORTEST_TIMEOUT_MS]):
+def _check_timeouts(connection: Connection) -> Iterator[Concern]:
+    for name, value in connection.execute(TIMEOUTS_BELOW, [SHORTEST_TIMEOUT_MS]):
         remedy = f"use a separate account with ALTER ROLE ... SET {name} = '2s' or more"
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
 
 
-def _check_password_expiry(link: Connection, route: PostgresqlRoute, demand: RunRequirements) -> Iterator[Concern]:
+def _check_password_expiry(
+    connection: Connection, route: PostgresqlRoute, demand: RunRequirements
+) -> Iterator[Concern]:
     """Yield a concern if the password expires during the run.
 
     An account that Vault leases may expire, provided that its file then names the next one, and that a lasting role
     owns our tables.
     """
-    if not link.pgconn.used_password or not (end := _joined_names(link, PASSWORD_EXPIRY_WITHIN, demand.run_s)):
+    if not connection.pgconn.used_password or not (
+        expiry := _joined_names(connection, PASSWORD_EXPIRY_WITHIN, demand.run_s)
+    ):
         return
-    expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
+    expires = f"the account's password expires at {expiry}, and the run may last {demand.run_s:.0f} s"
     can_be_rotated = bool(rotation.current_user(route.password_file))
     if not can_be_rotated:
         yield Obstacle(f"{expires}; extend its VALID UNTIL, or keep a leased account's current URL in a `file:`")
-    elif link.execute("SELECT WHERE current_user = session_user").rowcount:  # it has not switched to a lasting role
+    elif connection.execute(
+        "SELECT WHERE current_user = session_user"
+    ).rowcount:  # it has not switched to a lasting role
         owner = "it would own our tables, which keeps it from being dropped"
         yield Obstacle(f"{expires}; extend its VALID UNTIL. If it is leased, {owner}, so add `ALTER ROLE ... SET role`")
     else:
         yield Concern(f"{expires}; its file must name the next account by then")
 
 
-def _check_free_sessions(link: Connection, budget: int) -> Iterator[Concern]:
-    [(name, limit, free)] = link.execute(FREE_SESSIONS)
+def _check_free_sessions(connection: Connection, budget: int) -> Iterator[Concern]:
+    [(name, limit, free)] = connection.execute(FREE_SESSIONS)
     summary = f"{name} is {limit}, which leaves {max(free, 0)} connections"
     if free < SESSIONS_IN_ALL:
         fix = "raise it, which needs a restart, of the standbys first" if name == "max_connections" else "raise it"
@@ -225,18 +235,18 @@ def _check_free_sessions(link: Connection, budget: int) -> Iterator[Concern]:
         yield Concern(f"{summary}; our clients may hold {budget} during an outage, so lower connection_budget")
 
 
-def _try_scratch_tables(link: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
+def _try_scratch_tables(connection: Connection, route: PostgresqlRoute) -> Iterator[Concern]:
     """Create, fill and drop the tables in a transaction that is rolled back, and see what reacts."""
-    triggers = _joined_names_if_allowed(link, EVENT_TRIGGERS)
+    triggers = _joined_names_if_allowed(connection, EVENT_TRIGGERS)
     try:
-        with link.transaction(force_rollback=True):
-            link.execute("SET LOCAL lock_timeout = '5s'")
+        with connection.transaction(force_rollback=True):
+            connection.execute("SET LOCAL lock_timeout = '5s'")
             for statement in (CREATE_OPS_TABLE, CREATE_ACCOUNTS_TABLE, OPEN_ACCOUNTS):
-                link.execute(route.sql(statement).encode(), {"run": "check"})
-            _use_scratch_schema(link, route)
-            published = _joined_names_if_allowed(link, PUBLICATIONS_OF_OUR_TABLES, route.tables)
-            link.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
-            changed = _joined_names_if_allowed(link, CHANGED_TABLES, route.tables)
+                connection.execute(route.sql(statement).encode(), {"run": "check"})
+            _use_scratch_schema(connection, route)
+            published = _joined_names_if_allowed(connection, PUBLICATIONS_OF_OUR_TABLES, route.tables)
+            connection.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
+            changed = _joined_names_if_allowed(connection, CHANGED_TABLES, route.tables)
     except psycopg.Error as error:
         yield Obstacle(
             f"the scratch tables cannot be created and dropped: {one_line(error)}{_remedy_suffix(error, triggers)}"
@@ -267,14 +277,14 @@ def _try_service_sessions(route: PostgresqlRoute) -> Iterator[Concern]:
     with ThreadPoolExecutor(1) as pool, ExitStack() as sessions:
         for opened in range(SESSIONS_THROUGH_SERVICE):
             try:
-                link = route.connect()
-                sessions.callback(link.close)
-                answer = pool.submit(link.execute, "BEGIN")
+                connection = route.connect()
+                sessions.callback(connection.close)
+                answer = pool.submit(connection.execute, "BEGIN")
                 answer.result(ANSWER_WITHIN_S)
-                link.execute("ROLLBACK")
+                connection.execute("ROLLBACK")
             except (psycopg.Error, TimeoutError) as error:
                 if isinstance(error, TimeoutError):
-                    libpq.cut_connection(link)
+                    libpq.cut_connection(connection)
                     answer.exception()  # waits until the thread has let go of the connection
                 elif not opened and "statement pooling" not in str(error):
                     raise  # even the first session fails, so the cause is not a limit

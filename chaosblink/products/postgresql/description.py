@@ -129,12 +129,14 @@ class PostgresqlEntry(Entry):
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
             if re.fullmatch(SECONDS.pattern, options.get(name, "")):
                 values[closest] = str(int(options[name]) * factor)
-        own = as_libpq_parameters(options)
-        with_environment = _with_users_environment(own)
+        in_url = as_libpq_parameters(options)
+        with_environment = _with_users_environment(in_url)
         implied_port = None if url.has_port else with_environment.get("port")
         if implied_port and {implied_port} != {str(port) for _, port in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
-        values |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _password_protections(with_environment)
+        values |= {name: in_url[name] for name in LIBPQ_SETTINGS if name in in_url} | _password_protections(
+            with_environment
+        )
         return {name: value for name, value in values.items() if value}
 
     @classmethod
@@ -166,17 +168,17 @@ class PostgresqlEntry(Entry):
         return settings | {"tables": TABLE_PREFIX, "sslmode": mode}, secrets
 
 
-def _with_users_environment(own: EntryValues) -> EntryValues:
+def _with_users_environment(in_url: EntryValues) -> EntryValues:
     """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
     has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS_ENVIRONMENT)
-    if "service" not in own and not has_variables:
-        return own
+    if "service" not in in_url and not has_variables:
+        return in_url
     protections = _callers_settings.resolve_parameters(
-        {name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own}
+        {name: in_url[name] for name in ("service", *SECURITY_PARAMETERS) if name in in_url}
     )
     demands_tls = protections.get("sslmode") in TLS_MODES
     unused = () if demands_tls else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
-    return {name: value for name, value in protections.items() if name not in unused} | own
+    return {name: value for name, value in protections.items() if name not in unused} | in_url
 
 
 def _password_protections(parameters: EntryValues) -> EntryValues:

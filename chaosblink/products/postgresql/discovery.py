@@ -2,7 +2,7 @@
 
 We log in as the user's `psql` would, and take the first of three sources that works: Patroni's API, repmgr's table of
 nodes, or the replication connections, which we follow from server to server. The result is an *entry*, the section for
-PostgreSQL that the user would otherwise write into a platform file; `keys` are further settings for it.
+PostgreSQL that the user would otherwise write into a platform file; `entry_keys` are further settings for it.
 
 The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py). A `Member` is a
 name, a host and a port. `CALLERS_ENVIRONMENT` is the user's environment.
@@ -11,9 +11,8 @@ name, a host and a port. `CALLERS_ENVIRONMENT` is the user's environment.
 from __future__ import annotations
 
 import re
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -22,7 +21,7 @@ import httpx
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from chaosblink.components import dns_cache, own_machine
+from chaosblink.components import dns_cache
 from chaosblink.components.entry import Url
 from chaosblink.discovery.members import (
     Cluster,
@@ -31,12 +30,10 @@ from chaosblink.discovery.members import (
     first_set_variable,
     is_a_members_own_address,
     program_answers_locally,
-    reachable_host,
     web_client,
     with_reachable_hosts,
 )
 from chaosblink.instances import Instance, PlatformError, authority, one_line
-from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED
 from chaosblink.products.postgresql.description import PATRONI, PostgresqlEntry
 from chaosblink.products.postgresql.libpq_login import LibpqLogin
@@ -44,8 +41,14 @@ from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_PORT,
 )
 from chaosblink.products.postgresql.readings import read_only_transaction
-from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL, Postgresql
-from chaosblink.products.postgresql.survey import STANDBYS_QUERY
+from chaosblink.products.postgresql.replication_crawl import (
+    STREAMING_STANDBYS,
+    ServerReport,
+    ask_server,
+    members_from_replication,
+    read_system_identifier,
+)
+from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.system.environment import CALLERS_ENVIRONMENT
 
 _DEFAULT_PORT = (
@@ -59,57 +62,13 @@ _PATRONI_FILES = {
     "patroni_key": ("PATRONI_CTL_KEYFILE",),
 }
 _ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
-_ABOUT_ITSELF = f"""
-SELECT {SERVER_IDENTITY_SQL}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
-    host(inet_client_addr()), inet_client_port(), current_setting('port')::int, quote_ident(current_user),
-    EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
-    (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
-"""
-"""The fields of `_ServerReport` from `identity` on."""
-_STREAMING_STANDBYS = STANDBYS_QUERY.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
-"""The names and addresses of the standbys that stream from a server."""
-_UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
+
+
 _REPMGR_NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
 
 
 class _LoginRefused(PlatformError):
     """Patroni's API has refused its login, which is then not tried elsewhere."""
-
-
-@dataclass(frozen=True)
-class _ServerReport:
-    """What one server says about itself and its neighbours. Only a member of pg_monitor sees their addresses."""
-
-    asked: Member
-    """The address at which we reached it."""
-    standbys: list[Member]
-    """The standbys that stream from it."""
-    upstream: list[Member]
-    """The server from which it streams, if any."""
-    system: str
-    """The system identifier, which all servers of a cluster share; empty if the account may not read it."""
-    identity: str
-    is_standby: bool
-    cluster: str
-    host: str | None
-    client: str | None
-    """Our own address, as it sees that."""
-    client_port: int | None
-    port: int
-    user: str
-    has_patroni: bool
-    repmgr_database: str | None
-    is_here: bool = False
-    """Whether it runs on this machine, so that its loopback is ours."""
-
-    def reached(self, announced: str | None, port: int, name: str = "") -> Member:
-        """Return a server that it has named, without a host if this machine cannot reach that."""
-        return Member(name, reachable_host(announced, self.asked.host, self.is_here) if announced else "", port)
-
-    @property
-    def own(self) -> Member:
-        """Its address behind any proxy."""
-        return self.reached(self.host or self.asked.host, self.port)
 
 
 class _PatroniCluster(NamedTuple):
@@ -118,7 +77,7 @@ class _PatroniCluster(NamedTuple):
     name: str
     members: list[Member]
     """The leader comes first."""
-    keys: dict[str, Any]
+    entry_keys: dict[str, Any]
     """The keys with which a platform file's entry reaches that API."""
 
 
@@ -133,105 +92,81 @@ def _bare_url(scheme: str, hosts: list[tuple[str, int]]) -> Url:
 
 
 def _cluster_from_patroni_url(url: Url) -> Cluster:
-    name, found, keys = _ask_patroni(url)
-    servers = _bare_url("postgresql", [(member.host, member.port) for member in found])
+    name, cluster_members, entry_keys = _ask_patroni(url)
+    servers = _bare_url("postgresql", [(member.host, member.port) for member in cluster_members])
     login = LibpqLogin(replace(servers, hosts=[]), user="postgres")  # the user has typed none of these hosts
     if login.checks_names and url.scheme != "https":
         raise PlatformError(
             "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
         )
-    return login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd_keys(keys))
+    return login.cluster(
+        _ask_first_server(login, servers).cluster_name or name, cluster_members, _with_etcd_keys(entry_keys)
+    )
 
 
 def _cluster_from_connection_url(url: Url) -> Cluster:
     login = LibpqLogin(url)
     report = _ask_first_server(login, url)
     if from_patroni := _members_from_patroni(login, report):
-        found, keys = from_patroni
+        cluster_members, entry_keys = from_patroni
     else:
-        found = _members_from_repmgr(login, report) or _members_from_replication(login, report, url)
-        keys = {}
+        cluster_members = _members_from_repmgr(login, report) or members_from_replication(login, report, url)
+        entry_keys = {}
     if report.has_patroni:
-        keys = _with_etcd_keys(keys)
-    is_list_or_proxy = len(url.hosts) > 1 or not is_a_members_own_address(*url.hosts[0], found)
+        entry_keys = _with_etcd_keys(entry_keys)
+    is_list_or_proxy = len(url.hosts) > 1 or not is_a_members_own_address(*url.hosts[0], cluster_members)
     if is_list_or_proxy:  # then it is the address that applications use
-        keys["service"] = [authority(*each) for each in url.hosts]
+        entry_keys["service"] = [authority(*each) for each in url.hosts]
     elif login.checks_names:  # its certificate has the name that the user typed
-        found = [
+        cluster_members = [
             member._replace(host=report.asked.host) if is_a_members_own_address(*url.hosts[0], [member]) else member
-            for member in found
+            for member in cluster_members
         ]
-    return login.cluster(report.cluster if report.has_patroni else "", found, keys)
+    return login.cluster(report.cluster_name if report.has_patroni else "", cluster_members, entry_keys)
 
 
 def cluster_id(servers: Postgresql, instance: Instance) -> str:
     """Return the system identifier."""
-    with read_only_transaction(servers, instance, servers.credentials()) as link:
-        return _system_identifier(link)
-
-
-def _system_identifier(link: psycopg.Connection[Any]) -> str:
-    """Return the system identifier, or nothing. The right is tested first, because a refusal would be logged."""
-    try:
-        if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
-            return str(link.execute("SELECT system_identifier FROM pg_control_system()").fetchall()[0][0])
-    except libpq.QUERY_REFUSALS:
-        link.execute("ROLLBACK TO reading")
-    return ""
+    with read_only_transaction(servers, instance, servers.credentials()) as connection:
+        return read_system_identifier(connection)
 
 
 def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
     """Return the primary, and the standbys that the servers feed."""
     if servers.name != Postgresql.name:  # a pooler has no members
         return []
-    found = []
+    cluster_members = []
     for instance in answering:
-        with servers.client(instance) as link:
-            found += [Member(instance.name) for _ in link.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")]
-            found += [Member(name, host or "") for name, host in link.execute(_STREAMING_STANDBYS)]
-    return found
+        with servers.client(instance) as connection:
+            cluster_members += [
+                Member(instance.name) for _ in connection.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")
+            ]
+            cluster_members += [Member(name, host or "") for name, host in connection.execute(STREAMING_STANDBYS)]
+    return cluster_members
 
 
-def _ask_first_server(login: LibpqLogin, url: Url) -> _ServerReport:
+def _ask_first_server(login: LibpqLogin, url: Url) -> ServerReport:
     """Return the report of the first host of a URL that answers; PlatformError if none does."""
-    step = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
+    remedy = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
 
-    def ask(host: str, port: int) -> _ServerReport:
+    def ask(host: str, port: int) -> ServerReport:
         try:
-            return _ask_server(login, Member("", host, port))
+            return ask_server(login, Member("", host, port))
         except psycopg.OperationalError as error:
             if LOGIN_REFUSED in str(error):
-                raise PlatformError(f"{one_line(error)}; {step}") from None
+                raise PlatformError(f"{one_line(error)}; {remedy}") from None
             raise
 
     try:
         return ask_hosts_in_turn(url, "PostgreSQL", ask)
     except ConnectionError as error:
-        raise PlatformError(f"{error}; {step}") from None
-
-
-def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
-    """Ask one server about itself and its neighbours."""
-    with login.reading(at.host, at.port) as link:
-        report = _ServerReport(at, [], [], _system_identifier(link), *link.execute(_ABOUT_ITSELF).fetchall()[0])
-        server_end = (report.host or "", report.port)
-        client_end = (report.client or "", report.client_port or 0)
-        is_here = own_machine.has_connection(server_end, client_end) or program_answers_locally(
-            "postgres|postmaster", at
-        )
-        report = replace(report, is_here=is_here)
-        with suppress(*libpq.QUERY_REFUSALS):
-            report.standbys.extend(
-                report.reached(host, report.port, name) for name, host in link.execute(_STREAMING_STANDBYS).fetchall()
-            )
-            report.upstream.extend(report.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
-    return report
+        raise PlatformError(f"{error}; {remedy}") from None
 
 
 def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
     """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use."""
     files = {key: CALLERS_ENVIRONMENT.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
-    logins = {
+    login_variables = {
         key: first_set_variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")
     }
 
@@ -239,28 +174,32 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
         account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
         api = f"{url.scheme}://{authority(host, port)}"
         page = client.get(f"{api}/cluster")
-        if page.status_code == 401 and may_log_in and all(logins.values()):
+        if page.status_code == 401 and may_log_in and all(login_variables.values()):
             page = client.get(
-                page.url, auth=(CALLERS_ENVIRONMENT[logins["USERNAME"]], CALLERS_ENVIRONMENT[logins["PASSWORD"]])
+                page.url,
+                auth=(
+                    CALLERS_ENVIRONMENT[login_variables["USERNAME"]],
+                    CALLERS_ENVIRONMENT[login_variables["PASSWORD"]],
+                ),
             )
-            account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
+            account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in login_variables.items()}
             if page.status_code == 401:
-                raise _LoginRefused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
+                raise _LoginRefused(f"{api} refuses the login; correct {' and '.join(login_variables.values())}")
         if page.status_code == 401:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         listed = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
         asked = Member("", host, port)
         is_here = program_answers_locally(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, listed)
-        found = with_reachable_hosts(map(_patroni_member, listed), asked, is_here)
-        return _PatroniCluster(page.json().get("scope", ""), found, {"patroni_api": api, "account": account})
+        cluster_members = with_reachable_hosts(map(_patroni_member, listed), asked, is_here)
+        return _PatroniCluster(page.json().get("scope", ""), cluster_members, {"patroni_api": api, "account": account})
 
     with web_client(url.scheme, *files.values()) as client:
         return ask_hosts_in_turn(url, PATRONI, ask)
 
 
-def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[dict[str, Any]]) -> bool:
+def _is_local_proxy(client: httpx.Client, request: httpx.Request, patroni_members: list[dict[str, Any]]) -> bool:
     """Return whether a request has reached, through a proxy, a member on this machine. Its start time tells."""
-    apis = [httpx.URL(each["api_url"]) for each in known if each.get("api_url")]
+    apis = [httpx.URL(each["api_url"]) for each in patroni_members if each.get("api_url")]
     if local := [api for api in apis if program_answers_locally(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
         with suppress(httpx.HTTPError, LookupError, ValueError):
             started = client.get(request.url.join("/patroni"), headers=request.headers).json()["postmaster_start_time"]
@@ -268,19 +207,19 @@ def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[di
     return False
 
 
-def _with_etcd_keys(keys: dict[str, Any]) -> dict[str, Any]:
+def _with_etcd_keys(entry_keys: dict[str, Any]) -> dict[str, Any]:
     """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
     account = {
         key: f"file:{Path(CALLERS_ENVIRONMENT[name]).absolute()}"
         for key, name in _ETCD_FILES.items()
         if first_set_variable(name)
     }
-    place = {"etcd": CALLERS_ENVIRONMENT[name]} if (name := first_set_variable("ETCDCTL_ENDPOINTS")) else {}
-    if place and first_set_variable("ETCDCTL_USER") and first_set_variable("ETCDCTL_PASSWORD"):
+    etcd_key = {"etcd": CALLERS_ENVIRONMENT[name]} if (name := first_set_variable("ETCDCTL_ENDPOINTS")) else {}
+    if etcd_key and first_set_variable("ETCDCTL_USER") and first_set_variable("ETCDCTL_PASSWORD"):
         account |= {"etcd_username": "env:ETCDCTL_USER", "etcd_password": "env:ETCDCTL_PASSWORD"}
-    if "@" in place.get("etcd", ""):
+    if "@" in etcd_key.get("etcd", ""):
         raise PlatformError("remove the login from ETCDCTL_ENDPOINTS")
-    return keys | place | {"account": keys.get("account", {}) | account}
+    return entry_keys | etcd_key | {"account": entry_keys.get("account", {}) | account}
 
 
 def _patroni_member(values: dict[str, Any]) -> Member:
@@ -288,21 +227,24 @@ def _patroni_member(values: dict[str, Any]) -> Member:
     return Member(values["name"], host, int(values.get("port", Postgresql.port)))
 
 
-def _members_from_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
-    """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
+def _members_from_patroni(login: LibpqLogin, report: ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
+    """Return the members and the entry's keys from the server's own Patroni; None if that is not found.
 
-    Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
-    address, so Patroni's own login is sent only with TLS.
+    We try the usual port, where another cluster's Patroni may answer on a shared machine. Its list decides who gets the
+    password, so it must be as trustworthy as the server. The user has not named this address, so Patroni's own login is
+    sent only with TLS.
     """
-    if not (report.has_patroni and report.own.host):
+    if not (report.has_patroni and report.own_address.host):
         return None
     for scheme in ("https",) if login.checks_names else ("http", "https"):
         # A certificate probably has the name that the user typed, so try that first if it is this server's.
-        by_name = scheme == "https" and report.own.host in dns_cache.addresses(report.asked.host)
-        hosts = [report.asked.host, report.own.host] if by_name else [report.own.host]
+        by_name = scheme == "https" and report.own_address.host in dns_cache.addresses(report.asked.host)
+        hosts = [report.asked.host, report.own_address.host] if by_name else [report.own_address.host]
         for host in dict.fromkeys(hosts):
             try:
-                _, found, keys = _ask_patroni(_bare_url(scheme, [(host, PATRONI_PORT)]), may_log_in=scheme == "https")
+                _, cluster_members, entry_keys = _ask_patroni(
+                    _bare_url(scheme, [(host, PATRONI_PORT)]), may_log_in=scheme == "https"
+                )
             except ConnectionError as error:
                 if re.search("timed out|refused", str(error)):
                     return None  # nothing listens there; after any other error, the next attempt may work
@@ -311,93 +253,24 @@ def _members_from_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[lis
             except PlatformError:
                 return None
             else:
-                is_this_cluster = any(member.port == report.port for member in found)
-                return (found, keys) if is_this_cluster else None
+                is_this_cluster = any(member.port == report.port for member in cluster_members)
+                return (cluster_members, entry_keys) if is_this_cluster else None
     return None
 
 
-def _members_from_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Member]:
+def _members_from_repmgr(login: LibpqLogin, report: ServerReport) -> list[Member]:
     """Return the members in repmgr's table; none if there is no such table, or if one is out of reach."""
     if not report.repmgr_database:
         return []
     asked = report.asked
-    with suppress(psycopg.Error, KeyError), login.reading(asked.host, asked.port, report.repmgr_database) as link:
-        nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_REPMGR_NODES)}
-        found = [
-            report.reached(str(conninfo["host"]), int(conninfo.get("port") or Postgresql.port), name)
+    with (
+        suppress(psycopg.Error, KeyError),
+        login.read_only_transaction(asked.host, asked.port, report.repmgr_database) as connection,
+    ):
+        nodes = {name: conninfo_to_dict(written) for name, written in connection.execute(_REPMGR_NODES)}
+        cluster_members = [
+            report.as_member(str(conninfo["host"]), int(conninfo.get("port") or Postgresql.port), name)
             for name, conninfo in nodes.items()
         ]
-        return found if all(member.host for member in found) else []
+        return cluster_members if all(member.host for member in cluster_members) else []
     return []
-
-
-def _members_from_replication(login: LibpqLogin, first: _ServerReport, url: Url) -> list[Member]:
-    """Return the members that the replication leads to; PlatformError if some cannot be located.
-
-    No server knows the port on which its standby listens, so we try the server's own.
-    """
-    in_url = [Member("", *each) for each in url.hosts]
-    reports, errors = _crawl(login, first, in_url)
-    found = [report.asked for report in reports]
-    # A server in the URL counts even if it is down. `_crawl` marks one of another cluster with ConnectionError.
-    found += [at for at, error in errors.items() if at in in_url and not isinstance(error, ConnectionError)]
-    streaming = [standby for report in reports for standby in report.standbys]
-    has_primary = not all(report.is_standby for report in reports)
-    # We expect the streaming standbys and the primary. If we have not reached the primary, the standby that streams
-    # from it is missing from `streaming` too.
-    expected = len(streaming) + (1 if has_primary else 2)
-    if len(found) < expected:  # take addresses that timed out for the missing members
-        timed_out = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
-        own_addresses = [report.own for report in reports]
-        found += [at for at in timed_out if at not in found and at not in own_addresses]
-    if len(found) < expected:
-        lacking = f"some standbys ({', '.join(member.name for member in streaming)})" if has_primary else "the primary"
-        raise PlatformError(f"{lacking} could not be located{_why_not_located(first, streaming, errors)}")
-    return found
-
-
-def _why_not_located(first: _ServerReport, streaming: list[Member], errors: dict[Member, BaseException]) -> str:
-    """Return the end of the message about missing members: the cause, and what the user can do."""
-    list_them = "list every server in the URL, as in db1,db2:5433"
-    is_behind_tunnel = not first.own.host
-    if is_behind_tunnel:
-        return f" behind the tunnel at {first.asked}; {list_them}"
-    cause = f" ({one_line(next(iter(errors.values())))})" if errors else ""
-    steps = ["name Patroni's API instead", list_them] if first.has_patroni else [list_them]
-    sees_addresses = first.upstream or any(member.host for member in streaming)
-    if not sees_addresses:
-        steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
-    return f"{cause}; {', or '.join(steps)}"
-
-
-def _crawl(
-    login: LibpqLogin, first: _ServerReport, given: list[Member]
-) -> tuple[list[_ServerReport], dict[Member, BaseException]]:
-    """Ask every address that a report names, until no new one appears.
-
-    Return one report for each server, if possible from its own address, and the error at each address that failed.
-    """
-    answers = {first.identity: first}
-    errors: dict[Member, BaseException] = {}
-    asked = {first.asked}
-    while True:
-        named = [
-            at._replace(name="")
-            for report in answers.values()
-            for at in (report.own, *report.upstream, *report.standbys)
-        ]
-        due = [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]
-        if not due:
-            return list(answers.values()), errors
-        asked.update(due)
-        with ThreadPoolExecutor(len(due)) as pool:
-            futures = {at: pool.submit(_ask_server, login, at) for at in due}
-        for at, future in futures.items():
-            if error := future.exception():
-                errors[at] = error
-                continue
-            report = future.result()
-            if report.system and first.system and report.system != first.system:
-                errors[at] = ConnectionError(f"{at} belongs to another cluster")
-            elif report.identity not in answers or at == report.own:
-                answers[report.identity] = report

@@ -5,10 +5,10 @@ Compared with `psycopg.connect`, such a connection
 - ignores the user's PG* variables, so that only the platform file decides where a password goes;
 - uses cached addresses, so that a slow name server does not look like an outage;
 - detects a dead peer within seconds;
-- accepts a certificate with any of the servers' names, if it reaches a server by its address.
+- accepts a certificate with any of the servers' names (`permitted_names`), if it reaches a server by its address.
 
-The *service* is the address that applications use, and a `PostgresqlRoute` is all that a client needs to reach it. A
-`Service` has the settings and secrets from the user's platform file. `options` are libpq's connection parameters.
+A `Service` has the address that applications use, and the settings and secrets from the user's platform file. `options`
+are libpq's connection parameters.
 """
 
 from __future__ import annotations
@@ -65,16 +65,16 @@ def platform_tls_parameters() -> dict[str, str]:
     """
     ca_file = os.environ.get(TRUSTED_CA_VARIABLE)
     mode = "verify-ca" if BY_ADDRESS_VARIABLE in os.environ else "verify-full"
-    secured = {"sslmode": mode, "sslrootcert": ca_file} if ca_file else {"sslmode": "disable"}
-    return {**secured, "gssencmode": "disable"}
+    tls = {"sslmode": mode, "sslrootcert": ca_file} if ca_file else {"sslmode": "disable"}
+    return {**tls, "gssencmode": "disable"}
 
 
 def connection_parameters(address: str, port: int, user: str, database: str, password: str) -> dict[str, Any]:
     """Return connection parameters that detect a dead peer, which `statement_timeout` alone does not."""
-    places = split_hosts(address, port)
+    hosts_and_ports = split_hosts(address, port)
     return {
-        "host": ",".join(host for host, _ in places),
-        "port": port if len(places) < 2 else ",".join(str(own) for _, own in places),
+        "host": ",".join(host for host, _ in hosts_and_ports),
+        "port": port if len(hosts_and_ports) < 2 else ",".join(str(host_port) for _, host_port in hosts_and_ports),
         "user": user,
         "dbname": database,
         "password": password,
@@ -100,21 +100,21 @@ def extra_parameters(service: Service) -> dict[str, str]:
         "read-write" if service.has(HOST_LIST_SETTING) else ""
     )  # in a list of hosts, search for the primary
     attributes = service.value("target_session_attrs", default_attributes)
-    further = {"options": service.value("options"), "target_session_attrs": attributes}
-    further |= {name: service.value(name) for name in PROTECTIONS}
-    further |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
-    return {name: value for name, value in further.items() if value}
+    extra = {"options": service.value("options"), "target_session_attrs": attributes}
+    extra |= {name: service.value(name) for name in PROTECTIONS}
+    extra |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
+    return {name: value for name, value in extra.items() if value}
 
 
-def for_destination(own: dict[str, str], is_service: bool) -> dict[str, str]:
+def for_destination(parameters: dict[str, str], is_service: bool) -> dict[str, str]:
     """Return a service's parameters. For a single server, which may be a standby, drop `target_session_attrs`."""
-    return {name: value for name, value in own.items() if is_service or name != "target_session_attrs"}
+    return {name: value for name, value in parameters.items() if is_service or name != "target_session_attrs"}
 
 
 def service_parameters(service: Service, address: str, port: int) -> dict[str, str]:
     """Return the parameters that a service's description adds for a connection to this address."""
-    own = tls_parameters(service.value("sslmode"), service.ca_file) | extra_parameters(service)
-    return for_destination(own, (address, port) == (service.address, service.port))
+    parameters = tls_parameters(service.value("sslmode"), service.ca_file) | extra_parameters(service)
+    return for_destination(parameters, (address, port) == (service.address, service.port))
 
 
 def with_resolved_hosts(options: dict[str, Any]) -> dict[str, Any]:
@@ -127,12 +127,12 @@ def with_resolved_hosts(options: dict[str, Any]) -> dict[str, Any]:
     ports = str(options.get("port", "")).split(",")
     if len(ports) == 1:
         ports *= len(hosts)
-    found = [
+    resolved = [
         (host, address, port) for host, port in zip(hosts, ports, strict=True) for address in dns_cache.addresses(host)
     ]
-    if not found:
+    if not resolved:
         raise psycopg.OperationalError(f"{options['host']} has no address")
-    host_list, address_list, port_list = (",".join(column) for column in zip(*found, strict=True))
+    host_list, address_list, port_list = (",".join(column) for column in zip(*resolved, strict=True))
     return options | {"host": host_list, "hostaddr": address_list, "port": port_list}
 
 
@@ -182,21 +182,21 @@ def connect(**options: Any) -> psycopg.Connection[Any]:
     return connect_to_first_host(options, _permitted_certificate_names())
 
 
-def connect_to_first_host(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
-    """Try each host in turn, and stop at one that refuses the password. `permitted` are names for a certificate."""
-    located = with_resolved_hosts(options)
-    *earlier, last = split_by_host(located) if "," in str(located.get("host")) else [located]
-    for one in earlier:
+def connect_to_first_host(options: dict[str, Any], permitted_names: Sequence[str]) -> psycopg.Connection[Any]:
+    """Try each host in turn, and stop at one that refuses the password."""
+    resolved = with_resolved_hosts(options)
+    *earlier, last = split_by_host(resolved) if "," in str(resolved.get("host")) else [resolved]
+    for host_options in earlier:
         try:
-            return _connect(one, permitted)
+            return _connect(host_options, permitted_names)
         except psycopg.OperationalError as error:
             if LOGIN_REFUSED in str(error):
                 raise
-    return _connect(last, permitted)
+    return _connect(last, permitted_names)
 
 
-def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
-    """Connect to one host. If that is an address, its certificate may have any of the `permitted` names instead."""
+def _connect(options: dict[str, Any], permitted_names: Sequence[str]) -> psycopg.Connection[Any]:
+    """Connect to one host. If that is an address, its certificate may have any of the `permitted_names` instead."""
     account = options.get("user", ""), options.get("password", "")
     address = options.get("hostaddr") or options.get("host", ""), int(options.get("port") or 0)
 
@@ -206,29 +206,33 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
             pg_variables_hidden(),
             translate_login_refusal(options),
         ):
-            return psycopg.connect(**_final_parameters(options, permitted), autocommit=True, prepare_threshold=None)
+            return psycopg.connect(
+                **_final_parameters(options, permitted_names), autocommit=True, prepare_threshold=None
+            )
 
     try:
         return attempt()
     except psycopg.OperationalError as error:
-        if _WRONG_NAME not in str(error) or not _learn_certificate_name(options, permitted):
+        if _WRONG_NAME not in str(error) or not _learn_certificate_name(options, permitted_names):
             raise
     return attempt()
 
 
 async def connect_async(**options: Any) -> Connection:
     """As `connect`, for asyncio."""
-    permitted = _permitted_certificate_names()
+    permitted_names = _permitted_certificate_names()
 
     async def attempt() -> Connection:
         with pg_variables_hidden(), translate_login_refusal(options):
-            complete = _final_parameters(options, permitted)
+            complete = _final_parameters(options, permitted_names)
             return await psycopg.AsyncConnection.connect(**complete, autocommit=True, prepare_threshold=None)
 
     try:
         return await attempt()
     except psycopg.OperationalError as error:
-        if _WRONG_NAME not in str(error) or not await asyncio.to_thread(_learn_certificate_name, options, permitted):
+        if _WRONG_NAME not in str(error) or not await asyncio.to_thread(
+            _learn_certificate_name, options, permitted_names
+        ):
             raise
     return await attempt()
 
@@ -237,32 +241,34 @@ def _permitted_certificate_names() -> list[str]:
     return [name for name in os.environ.get(CERTIFICATE_NAMES_VARIABLE, "").split(",") if name]
 
 
-def _final_parameters(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
+def _final_parameters(options: dict[str, Any], permitted_names: Sequence[str]) -> dict[str, Any]:
     """Return all parameters for libpq. If we have learned the certificate's name, libpq gets it as `host`."""
     name = _name_in_certificate.get((str(options.get("host")), str(options.get("port"))))
-    named = {"host": name, "hostaddr": options["host"]} if name in permitted else {}
+    named = {"host": name, "hostaddr": options["host"]} if name in permitted_names else {}
     return platform_tls_parameters() | with_resolved_hosts(options) | named
 
 
-def _learn_certificate_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
+def _learn_certificate_name(options: dict[str, Any], permitted_names: Sequence[str]) -> bool:
     """Note which permitted name the server at an address has, and return whether it has one. libpq checks only one."""
     host, port = str(options.get("host")), str(options.get("port"))
-    if not (permitted and dns_cache.is_ip_address(host) and port.isdecimal()):
+    if not (permitted_names and dns_cache.is_ip_address(host) and port.isdecimal()):
         return False
-    _name_in_certificate[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
+    _name_in_certificate[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted_names)
     return bool(_name_in_certificate[host, port])
 
 
-def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
-    """After a refused login, reread the password's `file`, and return whether the account has been rotated.
+def renew_account(
+    next_options: dict[str, Any], password_file: str, refused_options: dict[str, Any], error: psycopg.Error
+) -> bool:
+    """After a refused login, reread the password's file, and return whether the account has been rotated.
 
-    `refused` has the parameters of that login. The new user and password are put into `options`.
+    `refused_options` are the parameters of that login. The new user and password are put into `next_options`.
     """
     if not _ACCOUNT_ENDED.search(str(error)):
         return False
-    newer = {"user": rotation.reload_user(file, refused["user"])}
-    newer |= {"password": rotation.reload_secret(file, refused["password"])}
-    options |= {name: value for name, value in newer.items() if value}
+    newer = {"user": rotation.reload_user(password_file, refused_options["user"])}
+    newer |= {"password": rotation.reload_secret(password_file, refused_options["password"])}
+    next_options |= {name: value for name, value in newer.items() if value}
     return any(newer.values())
 
 

@@ -66,7 +66,7 @@ class LibpqLogin:
         raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
 
     @contextmanager
-    def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
+    def read_only_transaction(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
         """Yield a read-only transaction, and keep a password that has come from the password file."""
         values = self._values
         options = libpq.connection_parameters(
@@ -76,16 +76,21 @@ class LibpqLogin:
         options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
         # We reach a discovered server by its address. Its certificate may have any name that the user has typed.
         permitted_names = [] if host in self._typed_hosts else self._typed_hosts
-        with closing(libpq.connect_to_first_host(options, permitted_names)) as link:
-            self.password = link.info.password or ""
-            link.execute(BEGIN_READ_ONLY)
-            yield link
-            link.execute("ROLLBACK")
+        with closing(libpq.connect_to_first_host(options, permitted_names)) as connection:
+            self.password = connection.info.password or ""
+            connection.execute(BEGIN_READ_ONLY)
+            yield connection
+            connection.execute("ROLLBACK")
 
-    def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
-        """Return the cluster of these members, with `more` keys in its entry. The entry only refers to secrets."""
+    def cluster(self, name: str, members: list[Member], extra_keys: dict[str, Any]) -> Cluster:
+        """Return the cluster of these members, with `extra_keys` in its entry. The entry only refers to secrets."""
         settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
         files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
         account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
-        entry = {**server_list_for_file(found), **settings, **more, "account": account | more.get("account", {})}
+        entry = {
+            **server_list_for_file(members),
+            **settings,
+            **extra_keys,
+            "account": account | extra_keys.get("account", {}),
+        }
         return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})

@@ -50,17 +50,17 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
 
     A proxy in front of it may choose among several.
     """
-    place = servers.service.address, servers.service.port
+    host_and_port = servers.service.address, servers.service.port
     user, database, password = servers.credentials()
-    options = libpq.connection_parameters(*place, user, database, password) | libpq.service_parameters(
-        servers.service, *place
+    options = libpq.connection_parameters(*host_and_port, user, database, password) | libpq.service_parameters(
+        servers.service, *host_and_port
     )
-    with closing(libpq.connect(**options)) as link:
-        pid, is_beside = link.execute(_SESSION).fetchall()[0]
-        is_direct = pid == link.info.backend_pid  # a pooler tells its client a made-up process id
+    with closing(libpq.connect(**options)) as connection:
+        pid, is_beside = connection.execute(_SESSION).fetchall()[0]
+        is_direct = pid == connection.info.backend_pid  # a pooler tells its client a made-up process id
         if is_direct:
             return None
-        reached = link.info.hostaddr, link.info.port
+        reached = connection.info.hostaddr, connection.info.port
     try:
         clients, databases = _console(options, "SHOW CLIENTS", "SHOW DATABASES")
     except psycopg.Error as error:
@@ -78,5 +78,5 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
 
 def _console(options: dict[str, Any], *commands: str) -> list[list[dict[str, Any]]]:
     """Return the rows of each command in PgBouncer's admin console."""
-    with closing(libpq.connect(**options | {"dbname": _CONSOLE, "target_session_attrs": "any"})) as link:
-        return [link.cursor(row_factory=dict_row).execute(each.encode()).fetchall() for each in commands]
+    with closing(libpq.connect(**options | {"dbname": _CONSOLE, "target_session_attrs": "any"})) as connection:
+        return [connection.cursor(row_factory=dict_row).execute(each.encode()).fetchall() for each in commands]

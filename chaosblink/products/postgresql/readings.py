@@ -96,27 +96,27 @@ _FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
 class ServerState:
     """One server's answers to the `QUERIES` that the account may ask. Its settings may hold secrets."""
 
-    own: Row
+    session: Row
     """The account's `name`, when the server `started`, and its time `now`."""
     answers: dict[str, list[Row]]
-    patroni_file: str
+    patroni_dynamic_json: str
     """Patroni's copy of its dynamic configuration, if the account may read files."""
 
     def rows(self, source: str) -> list[Row]:
         """Return the rows of a query; NotChecked with the grant if it was not allowed."""
         if source not in self.answers:
             right = "EXECUTE ON FUNCTION" if source.endswith(")") else "SELECT ON"
-            raise NotChecked(f"the account may not read {source}", f"GRANT {right} {source} TO {self.own['name']}")
+            raise NotChecked(f"the account may not read {source}", f"GRANT {right} {source} TO {self.session['name']}")
         return self.answers[source]
 
     def setting(self, name: str) -> str:
         """Return a setting that not every account sees; NotChecked with the grant if this one does not."""
         if name not in self.settings:
-            grant = f"GRANT pg_read_all_settings TO {self.own['name']} /* {_GRANT_WARNING} */"
+            grant = f"GRANT pg_read_all_settings TO {self.session['name']} /* {_GRANT_WARNING} */"
             raise NotChecked(f"the account may not read {name}", grant)
         return self.settings[name]
 
-    def on_command_line(self, name: str) -> str:
+    def fix_if_on_command_line(self, name: str) -> str:
         """Return the fix for a setting on the command line, where ALTER SYSTEM has no effect; empty for others."""
         is_there = any((row["name"], row["source"]) == (name, "command line") for row in self.rows("pg_settings"))
         restart = f"which needs a restart: {RESTART_ORDER}"
@@ -138,20 +138,22 @@ class ServerState:
 @contextmanager
 def read_only_transaction(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
     """Connect to one server with a user, a database and a password, and yield the connection in a transaction."""
-    place = server.address, server.port
-    options = libpq.connection_parameters(*place, *account) | libpq.service_parameters(servers.service, *place)
-    with closing(libpq.connect(**options)) as link:
-        link.execute(BEGIN_READ_ONLY)
-        yield link
-        link.execute("ROLLBACK")
+    host_and_port = server.address, server.port
+    options = libpq.connection_parameters(*host_and_port, *account) | libpq.service_parameters(
+        servers.service, *host_and_port
+    )
+    with closing(libpq.connect(**options)) as connection:
+        connection.execute(BEGIN_READ_ONLY)
+        yield connection
+        connection.execute("ROLLBACK")
 
 
-def query_rows(link: Connection, query: str, *values: object) -> list[Row]:
+def query_rows(connection: Connection, query: str, *values: object) -> list[Row]:
     """Return a query's rows; NotChecked if it is refused, after which the transaction can go on."""
     try:
-        return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
+        return connection.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
     except libpq.QUERY_REFUSALS as error:
-        link.execute("ROLLBACK TO reading")
+        connection.execute("ROLLBACK TO reading")
         raise NotChecked(one_line(error), NEEDS_ADMINISTRATOR) from None
 
 
@@ -162,9 +164,9 @@ def strongest_account(servers: Postgresql) -> tuple[str, str, str]:
 
 def read_state(servers: Postgresql, server: Instance) -> ServerState:
     """Return a server's state, as the administrator sees it if there is one."""
-    with read_only_transaction(servers, server, strongest_account(servers)) as link:
+    with read_only_transaction(servers, server, strongest_account(servers)) as connection:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
-        denied = set(functions) - {row["name"] for row in query_rows(link, CALLABLE_FUNCTIONS, functions)}
+        denied = set(functions) - {row["name"] for row in query_rows(connection, CALLABLE_FUNCTIONS, functions)}
         is_managed_service = servers.service.has(MANAGED_ENDPOINT)
         if is_managed_service:
             denied.update(_NOT_FOR_MANAGED_SERVICES)
@@ -172,28 +174,32 @@ def read_state(servers: Postgresql, server: Instance) -> ServerState:
         for source, query in QUERIES.items():
             if source not in denied:
                 with suppress(NotChecked):
-                    answers[source] = query_rows(link, query)
-        [own] = query_rows(link, _ACCOUNT_AND_TIMES)
-        return ServerState(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
+                    answers[source] = query_rows(connection, query)
+        [session] = query_rows(connection, _ACCOUNT_AND_TIMES)
+        return ServerState(
+            session, answers, "" if READ_FILE in denied else server_files.patroni_configuration(connection)
+        )
 
 
 def read_as_application(servers: Postgresql, server: Instance) -> Row:
     """Return what depends on the application's role and database."""
-    with read_only_transaction(servers, server, servers.credentials()) as link:
-        return query_rows(link, _APPLICATION_QUERY)[0]
+    with read_only_transaction(servers, server, servers.credentials()) as connection:
+        return query_rows(connection, _APPLICATION_QUERY)[0]
 
 
 def read_servers_behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
     """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
-    place = servers.service.address, servers.service.port
+    host_and_port = servers.service.address, servers.service.port
     reached = []
-    options = libpq.connection_parameters(*place, *servers.credentials()) | libpq.service_parameters(
-        servers.service, *place
+    options = libpq.connection_parameters(*host_and_port, *servers.credentials()) | libpq.service_parameters(
+        servers.service, *host_and_port
     )
     try:
         for _ in range(2):
-            with closing(libpq.connect(**options)) as link:
-                reached += link.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE_QUERY.query).fetchall()
+            with closing(libpq.connect(**options)) as connection:
+                reached += (
+                    connection.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE_QUERY.query).fetchall()
+                )
     except psycopg.Error as error:
         return [{"error": one_line(error)}]
     return reached

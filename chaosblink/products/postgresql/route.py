@@ -45,22 +45,24 @@ class PostgresqlRoute(Route):
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
         user, password = self.credentials()
-        return libpq.connection_parameters(address, port, user, self.database, password) | self.own(address, port)
+        return libpq.connection_parameters(
+            address, port, user, self.database, password
+        ) | self.parameters_from_platform_file(address, port)
 
     def credentials(self) -> tuple[str, str]:
         """Return the current user and password, read in the same order as in `current_account`."""
         password = read_secret_file(self.password_file)
         return rotation.current_user(self.password_file) or self.user, password
 
-    def own(self, address: str, port: int) -> dict[str, str]:
+    def parameters_from_platform_file(self, address: str, port: int) -> dict[str, str]:
         """Return the parameters that the description adds for a connection to this address."""
         is_service = (address, port) == (self.address, self.port)
         return libpq.for_destination(libpq.tls_parameters(self.sslmode, self.ca_file) | self.further, is_service)
 
     def connect(self, server: Instance | None = None) -> psycopg.Connection[Any]:
         """Connect to one server, or else through the service."""
-        place = server or self
-        return libpq.connect(**self.options(place.address, place.port))
+        destination = server or self
+        return libpq.connect(**self.options(destination.address, destination.port))
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:

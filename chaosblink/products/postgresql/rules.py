@@ -31,8 +31,9 @@ from chaosblink.conformance.members_rule import members_rule
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import rules as failover_rules
+from chaosblink.products.postgresql.failover.hba import network_of
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.failover.takeover import HOT_STANDBY_LIMITS, Manager, is_caught_up, network_of
+from chaosblink.products.postgresql.failover.takeover import HOT_STANDBY_LIMITS, Manager, is_caught_up
 from chaosblink.products.postgresql.issuer import SSL_REQUEST
 from chaosblink.products.postgresql.readings import (
     ARCHIVE_STUCK_S,
@@ -93,36 +94,41 @@ def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:  # the user's platform file accepts lost writes
         raise NotApplicable
     settings = servers.read(read_as_application, servers.leader)
-    cluster = failover_rules.manager_of(servers)
-    if name := setting_that_skips_standbys(settings):
-        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not cluster.name:
+    failover_manager = failover_rules.manager_of(servers)
+    if setting := setting_that_skips_standbys(settings):
+        if setting == SYNC_STANDBY_NAMES and servers.is_endpoint and not failover_manager.is_recognized:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
-        why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
+        why = f"commits wait for no standby ({setting} is {settings[setting] or 'empty'})"
+        yield Finding(why, f"{_fix_for_asynchronous(failover_manager, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
     elif not servers.is_endpoint:
         # An archiver or a subscriber can confirm commits too, but can never be promoted.
-        others = [row for row in _confirming_senders(cluster, "potential") if not row["is_standby"]]
-        if len(others) >= StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
-            when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
-            why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
-            yield Finding(why, f"{_fix_for_asynchronous(cluster, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
+        non_standbys = [row for row in _confirming_senders(failover_manager, "potential") if not row["is_standby"]]
+        if len(non_standbys) >= StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
+            when = (
+                " while the standbys are down" if all(row["sync_state"] == "potential" for row in non_standbys) else ""
+            )
+            confirmers = ", ".join(row["application_name"] for row in non_standbys)
+            why = f"{confirmers} confirms commits{when}, but is no standby"
+            yield Finding(
+                why, f"{_fix_for_asynchronous(failover_manager, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}"
+            )
 
 
-def _confirming_senders(cluster: Manager, *further_states: str) -> list[Row]:
+def _confirming_senders(failover_manager: Manager, *further_states: str) -> list[Row]:
     """Return the primary's rows of pg_stat_replication for the clients that commits wait for."""
-    return [row for row in cluster.senders if row["sync_state"] in ("sync", "quorum", *further_states)]
+    return [row for row in failover_manager.senders if row["sync_state"] in ("sync", "quorum", *further_states)]
 
 
-def _fix_for_asynchronous(cluster: Manager, settings: Row) -> str:
+def _fix_for_asynchronous(failover_manager: Manager, settings: Row) -> str:
     """Return how to make commits wait for a standby; empty if the standbys cannot be examined.
 
     The user may paste a command from it, so it has one only if that is safe in the cluster's present state.
     """
     with suppress(NotChecked, ConnectionError):
         if setting_that_skips_standbys(settings) != "synchronous_commit":
-            return cluster.servers.if_healthy(cluster.to_synchronous())
-        caught_up = sum(map(is_caught_up, _confirming_senders(cluster)))
-        if caught_up < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
+            return failover_manager.servers.if_healthy(failover_manager.how_to_make_synchronous())
+        caught_up = sum(map(is_caught_up, _confirming_senders(failover_manager)))
+        if caught_up < StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
             return (
                 f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
             )
@@ -130,13 +136,15 @@ def _fix_for_asynchronous(cluster: Manager, settings: Row) -> str:
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"
         if settings["source"] == "configuration file":
-            every = ", ".join(server.name for server in cluster.servers.answers)
-            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD_COMMAND} on {every}"
+            server_names = ", ".join(server.name for server in failover_manager.servers.answers)
+            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD_COMMAND} on {server_names}"
         else:
-            fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {cluster.servers.leader.name}"
+            fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {failover_manager.servers.leader.name}"
             fix += ", which applies to that role's new sessions"
-        fix = cluster.state(cluster.servers.leader).on_command_line("synchronous_commit") or fix
-        return cluster.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
+        fix = (
+            failover_manager.state(failover_manager.servers.leader).fix_if_on_command_line("synchronous_commit") or fix
+        )
+        return failover_manager.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
     return ""
 
 
@@ -158,7 +166,7 @@ def _fsync(servers: Servers) -> Found:
         raise NotApplicable
     for name, state in servers.each(read_state).items():
         if state.settings["fsync"] == "off":
-            yield Finding(f"fsync is off on {name}", state.on_command_line("fsync"))
+            yield Finding(f"fsync is off on {name}", state.fix_if_on_command_line("fsync"))
 
 
 @rule(
@@ -201,12 +209,12 @@ def same_settings(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def libraries(servers: Servers) -> Found:
-    name = "shared_preload_libraries"
+    setting = "shared_preload_libraries"
     loaded = {}
     for server_name, state in servers.compared(read_state).items():
-        library_names = re.findall(r'[^\s,"]+', state.setting(name))
-        loaded[server_name] = {name: ",".join(sorted(library_names))}
-    return differences(loaded, [name])
+        library_names = re.findall(r'[^\s,"]+', state.setting(setting))
+        loaded[server_name] = {setting: ",".join(sorted(library_names))}
+    return differences(loaded, [setting])
 
 
 @rule(
@@ -219,20 +227,20 @@ def libraries(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def hba(servers: Servers) -> Found:
-    lines = {}
+    lines_by_server = {}
     for name, state in servers.compared(read_state).items():
-        if wrong := [row["line_number"] for row in state.rows(HBA_RULES) if row["error"]]:
+        if invalid_lines := [row["line_number"] for row in state.rows(HBA_RULES) if row["error"]]:
             fix = f"correct it before any restart, which would fail, and run {RELOAD_COMMAND} there"
-            yield Finding(f"line {wrong[0]} of pg_hba.conf of {name} is invalid", fix)
+            yield Finding(f"line {invalid_lines[0]} of pg_hba.conf of {name} is invalid", fix)
         elif state.answers.get(HBA_IS_NEWER):
             fix = f"see that the file still admits every client and standby, then run {RELOAD_COMMAND} there"
             yield Finding(f"{name} has not reloaded pg_hba.conf since it changed", fix)
         elif HBA_IS_NEWER not in state.answers:
             yield Unexamined("whether pg_hba.conf was reloaded")
         for_clients = (row for row in state.rows(HBA_RULES) if not row["error"] and row["database"] != ["replication"])
-        lines[name] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
-    for line in sorted(set().union(*lines.values())):
-        if lacking := [one for one in lines if line not in lines[one]]:
+        lines_by_server[name] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
+    for line in sorted(set().union(*lines_by_server.values())):
+        if lacking := [one for one in lines_by_server if line not in lines_by_server[one]]:
             yield f"pg_hba.conf of {', '.join(lacking)} lacks `{line}`"
 
 
@@ -307,9 +315,9 @@ def logical_slots(servers: Servers) -> Found:
             yield f"the logical slot {slot} has no copy on {', '.join(lacking)}"
 
 
-def _begins_tls(link: socket.socket) -> bool:
-    link.sendall(SSL_REQUEST)
-    return link.recv(1) == b"S"
+def _begins_tls(sock: socket.socket) -> bool:
+    sock.sendall(SSL_REQUEST)
+    return sock.recv(1) == b"S"
 
 
 def _read_certificate(servers: Postgresql, server: Instance) -> ServerCertificate | None:

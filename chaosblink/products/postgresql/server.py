@@ -111,8 +111,8 @@ class Postgresql(Server):
         STAGE_FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
         STAGE_REJOINING: ("entering standby mode",),
     }
-    _awaited = ""
-    """The only server that was missing at the last check of redundancy."""
+    _only_silent_server = ""
+    """The name of the only server that `answers` missed last time; empty if it missed none, or several."""
 
     @classmethod
     def signs(cls) -> Signs:
@@ -159,13 +159,13 @@ class Postgresql(Server):
 
     def healthy(self, instance: Instance) -> bool:
         """With an administrator, a standby must also receive a primary's log and replay it."""
-        return not self._trouble(instance) if self.has_administrator else super().healthy(instance)
+        return not self._why_unhealthy(instance) if self.has_administrator else super().healthy(instance)
 
     @property
     def has_administrator(self) -> bool:
         return self.service.has("admin_password")
 
-    def _trouble(self, instance: Instance) -> str:
+    def _why_unhealthy(self, instance: Instance) -> str:
         """Return why a server is not healthy; empty if it is."""
         try:
             with self.administrator(instance) as connection:
@@ -180,34 +180,36 @@ class Postgresql(Server):
         Each question costs a server a process. Asked again and again, the others would recover more slowly.
         """
         for server in self.instances():
-            if server.name == self._awaited and not (answer := self.answer(server)).role:
+            if server.name == self._only_silent_server and not (answer := self.answer(server)).role:
                 return {server: answer}
         answers = super().answers()
         silent = [server.name for server, answer in answers.items() if not answer.role]
         primaries = [server for server, answer in answers.items() if answer.role == self.leading]
-        self._awaited = silent[0] if len(silent) == len(primaries) == 1 else ""
+        self._only_silent_server = silent[0] if len(silent) == len(primaries) == 1 else ""
         return answers
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
-        """Return what is wrong with the standbys; `led` maps the primary to them.
+    def replication(self, standbys_by_primary: dict[Instance, list[Instance]]) -> RedundancyFindings:
+        """Return what is wrong with the standbys; `standbys_by_primary` maps the primary to them.
 
         With an administrator, also ask each standby whether it streams and replays.
         """
         if not self.has_administrator:
-            return super().replication(led)
-        [(primary, standbys)] = led.items()
+            return super().replication(standbys_by_primary)
+        [(primary, standbys)] = standbys_by_primary.items()
         is_synchronous = self.service.value("standbys") == "synchronous"
-        found = self._synchronous(primary, standbys) if is_synchronous else super().replication(led)
-        if found.troubles:
-            return found
-        return RedundancyFindings(list(filter(None, map(self._trouble, standbys))), found.summary)
+        findings = (
+            self._check_synchronous(primary, standbys) if is_synchronous else super().replication(standbys_by_primary)
+        )
+        if findings.troubles:
+            return findings
+        return RedundancyFindings(list(filter(None, map(self._why_unhealthy, standbys))), findings.summary)
 
-    def _synchronous(self, primary: Instance, standbys: list[Instance]) -> RedundancyFindings:
+    def _check_synchronous(self, primary: Instance, standbys: list[Instance]) -> RedundancyFindings:
         """Check that every standby streams through a slot and counts for synchronous commits."""
         try:
             with self.administrator(primary) as connection:
                 senders = connection.execute(_SENDERS_QUERY).fetchall()
-                named = _query_value(connection, "SHOW synchronous_standby_names").strip()
+                standby_names = _query_value(connection, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
             return RedundancyFindings([f"{primary.name}: {_on_one_line(error)}"])
         # Match a standby by its application name, or else by its address.
@@ -217,7 +219,7 @@ class Postgresql(Server):
         troubles = [
             f"{server.name} {why}" for server in standbys if (why := _why_not_synchronous(*states.get(server.name, ())))
         ]
-        if named in ("", "*"):
+        if standby_names in ("", "*"):
             troubles.append("synchronous_standby_names does not name the standbys")
         return RedundancyFindings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")
 
@@ -259,16 +261,16 @@ class Postgresql(Server):
         if not self.has_administrator:
             return super().bound()
         settings = [self._failover_settings(instance) for instance in self.instances()]
-        live = {name: max(each[name] for each in settings) for name in settings[0]}
-        monitor_ms = live["monitor_interval_secs"] * 1000
-        retries_ms = live["reconnect_attempts"] * live["reconnect_interval"] * 1000
+        slowest = {name: max(each[name] for each in settings) for name in settings[0]}
+        monitor_ms = slowest["monitor_interval_secs"] * 1000
+        retries_ms = slowest["reconnect_attempts"] * slowest["reconnect_interval"] * 1000
         election_ms = monitor_ms + retries_ms + 2 * monitor_ms
-        reattach_ms = monitor_ms + live["wal_retrieve_retry_interval"]
+        reattach_ms = monitor_ms + slowest["wal_retrieve_retry_interval"]
         return Bound(
             election_ms + PROMOTION_MS + reattach_ms,
             "(monitor interval + attempts x reconnect interval + 2 x monitor interval) "
             "+ promotion + (monitor interval + wal_retrieve_retry_interval)",
-            {**live, "promotion_ms": PROMOTION_MS},
+            {**slowest, "promotion_ms": PROMOTION_MS},
         )
 
     def waits(self) -> list[FailoverWait]:
@@ -287,18 +289,18 @@ class Postgresql(Server):
         """Return one server's live repmgr settings (s and counts) and PostgreSQL settings (ms)."""
         try:
             with self.administrator(instance) as connection:
-                path = "regexp_replace(current_setting('data_directory'), '[^/]+/?$', 'repmgr.conf')"
-                written = _query_value(connection, f"SELECT pg_read_file({path})")
-                retry = "SELECT setting FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
-                found = {"wal_retrieve_retry_interval": float(_query_value(connection, retry))}
+                path_sql = "regexp_replace(current_setting('data_directory'), '[^/]+/?$', 'repmgr.conf')"
+                conf = _query_value(connection, f"SELECT pg_read_file({path_sql})")
+                retry_query = "SELECT setting FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
+                settings = {"wal_retrieve_retry_interval": float(_query_value(connection, retry_query))}
         except psycopg.Error as error:
             raise PlatformError(f"{instance.name} did not report its settings: {_on_one_line(error)}") from None
         for name in _REPMGR_TIMING_SETTINGS:
-            line = re.search(rf"^{name}\s*=\s*'?(\d+)", written, re.MULTILINE)
+            line = re.search(rf"^{name}\s*=\s*'?(\d+)", conf, re.MULTILINE)
             if line is None:
                 raise PlatformError(f"repmgr.conf of {instance.name} does not set {name}: the outage bound is unknown")
-            found[name] = float(line[1])
-        return found
+            settings[name] = float(line[1])
+        return settings
 
     def administrator(self, instance: Instance) -> psycopg.Connection[Any]:
         """Return an administrator's connection to one server, which is used only for reading."""
@@ -335,8 +337,8 @@ def _on_one_line(error: psycopg.Error) -> str:
     return " ".join(str(error).split())
 
 
-def _query_value(connection: psycopg.Connection[Any], question: str) -> Any:
-    row = connection.execute(question).fetchone()
+def _query_value(connection: psycopg.Connection[Any], query: str) -> Any:
+    row = connection.execute(query).fetchone()
     return row[0] if row else None
 
 

@@ -30,32 +30,32 @@ REPMGR_FILES = (
 """Beside the data directory, and where Bitnami's image and the packages have it; `{}` is PostgreSQL's version."""
 
 
-def patroni_configuration(link: Connection) -> str:
+def patroni_configuration(connection: Connection) -> str:
     """Return the copy of its configuration that Patroni keeps in the data directory; empty if it is unreadable."""
     with suppress(psycopg.Error):
-        [(text,)] = link.execute(READ, ["patroni.dynamic.json"]).fetchall()
+        [(text,)] = connection.execute(READ, ["patroni.dynamic.json"]).fetchall()
         return str(text or "")
     return ""
 
 
 def repmgr_conf(
-    target: Target, server: Instance, link: Connection, reads_files: bool, *tried_first: str
+    target: Target, server: Instance, connection: Connection, reads_files: bool, *tried_first: str
 ) -> tuple[str, dict[str, str]]:
     """Return the path of a server's repmgr.conf, and its settings; both are empty if it is not found."""
-    version = link.info.server_version // 10_000
+    version = connection.info.server_version // 10_000
     usual = [path.format(version) for path in REPMGR_FILES]
     for path in (*filter(None, tried_first), *usual):
-        files = _through_sql(link) if reads_files else _through_shell(target, server)
+        files = _through_sql(connection) if reads_files else _through_shell(target, server)
         settings = files.settings(path) or {}
         if "node_id" in settings:
             return path, settings
     return "", {}
 
 
-def _through_sql(link: Connection) -> ConfReader:
+def _through_sql(connection: Connection) -> ConfReader:
     def ask(query: str, path: str) -> Any:
-        with suppress(psycopg.Error), link.transaction():  # an error must not spoil the caller's transaction
-            return link.execute(query, [path]).fetchall()[0][0]
+        with suppress(psycopg.Error), connection.transaction():  # an error must not spoil the caller's transaction
+            return connection.execute(query, [path]).fetchall()[0][0]
         return None
 
     return ConfReader(read=partial(ask, READ), names_in=partial(ask, _LIST))

@@ -39,78 +39,78 @@ def _has_moved(info: psycopg.ConnectionInfo) -> bool:
 
 
 class SqlLink(Link):
-    """One query after the other on a kept connection."""
+    """Runs one query again and again on a kept connection. The engine calls `reply` each time, and at last `close`."""
 
-    def __init__(self, query: bytes, fallback: bytes, instance: Instance, known: Known) -> None:
-        """`fallback` replaces the query if the server refuses one of its functions."""
+    def __init__(self, query: bytes, fallback_query: bytes, instance: Instance, known: Known) -> None:
+        """`fallback_query` replaces the query if the server refuses one of its functions."""
         self._query = query
-        self._fallback = fallback
+        self._fallback_query = fallback_query
         dns_cache.preload(
             *(host for host, _ in split_hosts(instance.address))
         )  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
             account = current_account(service)
-            own = service_parameters(service, instance.address, instance.port)
+            from_platform_file = service_parameters(service, instance.address, instance.port)
         else:
             account = ("chaos", "chaos", known.secret("chaos-password"))  # user, database and password
-            own = {}
-        self._parameters = connection_parameters(instance.address, instance.port, *account) | own
+            from_platform_file = {}
+        self._parameters = connection_parameters(instance.address, instance.port, *account) | from_platform_file
         self._password_file = service.files.get("password", "") if service else ""
-        self._budgets = Budgets("questions", _MAX_ABANDONED_QUERIES, counts=False)
-        self._link: Connection | None = None
-        self._login: asyncio.Task[Connection] | None = None
+        self._budgets = Budgets(group="questions", limit=_MAX_ABANDONED_QUERIES, counts_while_in_use=False)
+        self._connection: Connection | None = None
+        self._pending_login: asyncio.Task[Connection] | None = None
 
     async def reply(self) -> list[dict[str, Any]]:
         """Run the query and return its rows; psycopg.Error when there is no answer."""
         is_named = not dns_cache.is_ip_address(self._parameters["host"])
-        if is_named and self._link and not self._link.closed and _has_moved(self._link.info):
+        if is_named and self._connection and not self._connection.closed and _has_moved(self._connection.info):
             await self.close()
-        if self._link is None or self._link.closed:
+        if self._connection is None or self._connection.closed:
             # A slow login goes on for the next question, because a busy server would have to start another process.
-            if self._login is None or self._login.done():
-                self._login = asyncio.create_task(self._log_in())
+            if self._pending_login is None or self._pending_login.done():
+                self._pending_login = asyncio.create_task(self._log_in())
                 # Fetch its error, or asyncio would log it if no query waits for this login any more.
-                self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
-            self._link = await asyncio.shield(self._login)
-        connection = self._link
+                self._pending_login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+            self._connection = await asyncio.shield(self._pending_login)
+        connection = self._connection
         self.abort = lambda: self._abandon(connection)  # the caller calls this when the deadline has passed
         try:
             try:
                 cursor = await connection.execute(self._query)
             except QUERY_REFUSALS:
-                if not self._fallback:
+                if not self._fallback_query:
                     raise
-                self._query = self._fallback
+                self._query = self._fallback_query
                 cursor = await connection.execute(self._query)
             columns = [column.name for column in cursor.description or []]
             return [dict(zip(columns, row, strict=True)) for row in await cursor.fetchall()]
         finally:
             self.abort = None
 
-    def _abandon(self, asked: Connection) -> None:
-        self._budgets.of(asked).abandon(asked)
-        cut_connection(asked)
+    def _abandon(self, connection: Connection) -> None:
+        self._budgets.budget_of(connection).abandon(connection)
+        cut_connection(connection)
 
     async def _log_in(self) -> Connection:
         """Connect within the budget. After a refusal, retry if the account has been rotated."""
         try:
-            self._link = await self._budgets.connect(connect_async, with_resolved_hosts(self._parameters))
+            self._connection = await self._budgets.connect(connect_async, with_resolved_hosts(self._parameters))
         except psycopg.OperationalError as error:
             if not renew_account(self._parameters, self._password_file, self._parameters, error):
                 raise
             return await self._log_in()
-        return self._link
+        return self._connection
 
     async def close(self) -> None:
         """Close the kept connection, or give up the login."""
-        if self._login is not None:
-            self._login.cancel()
-            self._login = None
-        if (link := self._link) is not None:
-            self._link = None
-            if link.lock.locked():
-                cut_connection(link)
+        if self._pending_login is not None:
+            self._pending_login.cancel()
+            self._pending_login = None
+        if (connection := self._connection) is not None:
+            self._connection = None
+            if connection.lock.locked():
+                cut_connection(connection)
             # Wait until a running query has ended. Otherwise the event loop would still watch its socket, which the
             # budget's copy keeps open, and would wake up for it forever.
-            async with link.lock:
-                await link.close()
+            async with connection.lock:
+                await connection.close()

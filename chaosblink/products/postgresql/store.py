@@ -85,11 +85,11 @@ class Postgresql(Store):
         if len(self.servers) == 1:
             return set()
         try:
-            return str(self._ask(leader, postgresql_check.WAL_POSITIONS)[0])
+            return str(self._first_column(leader, postgresql_check.WAL_POSITIONS)[0])
         except QUERY_REFUSALS:
-            return self._held(leader)
+            return self._ids_if_table_exists(leader)
 
-    def _held(self, instance: Instance) -> set[str]:
+    def _ids_if_table_exists(self, instance: Instance) -> set[str]:
         """Return a server's ids; none if our table has not reached it yet."""
         with suppress(psycopg.errors.UndefinedTable):
             return set(self.ids(instance))
@@ -99,28 +99,43 @@ class Postgresql(Store):
         """Wait until a standby has replayed the primary's WAL position, or holds its ids."""
         if isinstance(position, set):
             with suppress(Timeout):  # the comparison that follows reports the missing ids
-                until(lambda: position <= self._held(follower), self.spec.final_read_deadline_s, "its copy", 0.2)
+                until(
+                    lambda: position <= self._ids_if_table_exists(follower),
+                    self.spec.final_read_deadline_s,
+                    "its copy",
+                    0.2,
+                )
             return
         replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'::pg_lsn"
-        until(lambda: self._ask(follower, replayed)[0], self.spec.final_read_deadline_s, f"replay of {position}", 0.2)
+        until(
+            lambda: self._first_column(follower, replayed)[0],
+            self.spec.final_read_deadline_s,
+            f"replay of {position}",
+            0.2,
+        )
 
     def ids(self, instance: Instance) -> list[str]:
         """Return the rows in physical order."""
-        return self._ask(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self.run)
+        return self._first_column(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self.run)
 
     @property
     def _route(self) -> PostgresqlRoute:
         return PostgresqlRoute.of(self.spec)
 
-    def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
+    def _first_column(self, instance: Instance, query: str, *values: str) -> list[Any]:
         """Return the first column of a query's rows on one server."""
-        with self._route.connect(instance) as link, link.transaction():  # a pooler would pass a plain SET on to others
-            link.execute("SET LOCAL statement_timeout = 0")
-            return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
+        with (
+            self._route.connect(instance) as connection,
+            connection.transaction(),
+        ):  # a pooler would pass a plain SET on to others
+            connection.execute("SET LOCAL statement_timeout = 0")
+            return [row[0] for row in connection.execute(self._route.sql(query).encode(), values).fetchall()]
 
     def unlisted_leader(self) -> Instance | None:
         """Return the service as a server if it now leads to a primary that the platform file does not list."""
-        service = Instance("", self.name, 0, self._route.address, self._route.port, "")
+        service = Instance(
+            name="", component=self.name, ordinal=0, address=self._route.address, port=self._route.port, node=""
+        )
         known = self.spec.known
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
         [serving] = asking.reply_or_raise(question, service, known, REPLY_TIMEOUT_S)
@@ -142,17 +157,17 @@ class Postgresql(Store):
         return replace(service, name=name)
 
     def version(self, instance: Instance) -> str:
-        return str(self._ask(instance, "SHOW server_version")[0])
+        return str(self._first_column(instance, "SHOW server_version")[0])
 
     def settings(self, leader: Instance) -> Settings:
         """Return the settings that decide whether a failover loses commits, for the report."""
         names = ("synchronous_standby_names", "synchronous_commit", "fsync")
         try:
-            values = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
+            values = {name: str(self._first_column(leader, f"SHOW {name}")[0]) for name in names}
         except (*QUERY_REFUSALS, psycopg.errors.UndefinedObject):
             return {"replication": "not readable"}
         with suppress(*QUERY_REFUSALS):
-            if self._ask(leader, PATRONI_SESSIONS)[0]:
+            if self._first_column(leader, PATRONI_SESSIONS)[0]:
                 values[MANAGED_BY] = PATRONI
         replication = "asynchronous" if postgresql.setting_that_skips_standbys(values) else "synchronous"
         return {"replication": replication} | {name: value or "empty" for name, value in values.items()}
@@ -165,46 +180,46 @@ class Postgresql(Store):
 
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""
-        with self._route.connect(leader) as link:
-            link.execute("SET synchronous_commit = local")
-            link.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
+        with self._route.connect(leader) as connection:
+            connection.execute("SET synchronous_commit = local")
+            connection.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
             try:
                 if self._route.listed:  # the service is a list of hosts
                     for host, port in split_hosts(self._route.address, self._route.port):
                         self._check_host(replace(leader, address=host, port=port))
                 for _ in range(TRIAL_CONNECTIONS):
-                    self._commit("INSERT INTO chaos_check VALUES ('')")
+                    self._commit_through_service("INSERT INTO chaos_check VALUES ('')")
             except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable) as error:
                 cause = f"{one_line(error)}, so the service also leads to other servers than {leader.name}"
                 raise PlatformError(f"{cause}; name the Service of the primary or of its pooler") from None
             finally:
-                link.execute(self._route.sql("DROP TABLE chaos_check").encode())
+                connection.execute(self._route.sql("DROP TABLE chaos_check").encode())
 
     def _check_host(self, host: Instance) -> None:
         """Demand the leader's new table on a host of the list, because the clients may write there after a fault."""
         exists = "SELECT to_regclass('chaos_check') IS NOT NULL"
         place = authority(host.address, host.port)
-        if not self._ask(host, exists)[0]:
+        if not self._first_column(host, exists)[0]:
             try:
-                until(lambda: self._ask(host, exists)[0], MAX_FOLLOWER_LAG_S, "the table arrives", 0.2)
+                until(lambda: self._first_column(host, exists)[0], MAX_FOLLOWER_LAG_S, "the table arrives", 0.2)
             except Timeout:
                 raise PlatformError(f"{place} in the service leads to none of the servers; correct it") from None
 
-    def _commit(self, statement: str) -> None:
+    def _commit_through_service(self, statement: str) -> None:
         """Run a statement through the Service. `statement_timeout` would not end its wait for a standby."""
-        with self._route.connect() as link, ThreadPoolExecutor(1) as pool:
+        with self._route.connect() as connection, ThreadPoolExecutor(1) as pool:
             try:
-                pool.submit(link.execute, self._route.sql(statement).encode()).result(COMMIT_WITHIN_S)
+                pool.submit(connection.execute, self._route.sql(statement).encode()).result(COMMIT_WITHIN_S)
             except TimeoutError:
-                link.cancel()
+                connection.cancel()
                 remedy = "check that synchronous_standby_names names a standby that runs"
                 raise PlatformError(f"a commit did not end within {COMMIT_WITHIN_S:g} s; {remedy}") from None
 
     def clean(self, leader: Instance) -> None:
         """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
-        with self._route.connect(leader) as link, link.transaction():
+        with self._route.connect(leader) as connection, connection.transaction():
             for setting in ("statement_timeout = 0", "lock_timeout = '5s'", "synchronous_commit = local"):
-                link.execute(f"SET LOCAL {setting}".encode())
-            with suppress(*QUERY_REFUSALS), link.transaction():
-                link.execute(CANCEL_WAITING.encode())
-            link.execute(self._route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())
+                connection.execute(f"SET LOCAL {setting}".encode())
+            with suppress(*QUERY_REFUSALS), connection.transaction():
+                connection.execute(CANCEL_WAITING.encode())
+            connection.execute(self._route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

@@ -49,7 +49,7 @@ def ask_port(door: Door) -> Told | None:
         account: dict[str, Any] = {"user": username, "password": password, "dbname": dbname, "passfile": "/nonexistent"}
         account["client_encoding"] = "UTF8"  # or a database in SQL_ASCII answers with bytes
         try:
-            link = psycopg.connect(
+            connection = psycopg.connect(
                 host=door.address, port=door.port, connect_timeout=round(ASK_TIMEOUT_S), autocommit=True, **account
             )
         except psycopg.Error as error:
@@ -58,9 +58,10 @@ def ask_port(door: Door) -> Told | None:
                 return refusal
             refusal = Told("postgresql", lacks={"password": NO_PASSWORD})
             continue
-        with link, suppress(psycopg.Error):
+        with connection, suppress(psycopg.Error):
             report = replace(
-                _ask_server(link, door), settings={"username": ProposedValue(username), "dbname": ProposedValue(dbname)}
+                _ask_server(connection, door),
+                settings={"username": ProposedValue(username), "dbname": ProposedValue(dbname)},
             )
             if source:
                 return replace(report, account={"password": source})
@@ -76,21 +77,21 @@ def _accounts(door: Door) -> Iterator[tuple[str, str, str]]:
     yield "", next(filter(None, map(door.variables.get, USER_VARIABLES.values())), "postgres"), ""
 
 
-def _ask_server(link: Connection, door: Door) -> Told:
-    [(follows, port)] = link.execute("SELECT pg_is_in_recovery(), current_setting('port')::int")
-    waits_s, waiter = _failover_wait(link, door)
-    cluster = _query_value(link, "SELECT system_identifier::text FROM pg_control_system()")
-    return Told("postgresql", cluster=cluster, leads=not follows, own_port=port, waits_s=waits_s, waiter=waiter)
+def _ask_server(connection: Connection, door: Door) -> Told:
+    [(is_standby, port)] = connection.execute("SELECT pg_is_in_recovery(), current_setting('port')::int")
+    waits_s, waiter = _failover_wait(connection, door)
+    cluster = _query_value(connection, "SELECT system_identifier::text FROM pg_control_system()")
+    return Told("postgresql", cluster=cluster, leads=not is_standby, own_port=port, waits_s=waits_s, waiter=waiter)
 
 
-def _failover_wait(link: Connection, door: Door) -> tuple[int, str]:
+def _failover_wait(connection: Connection, door: Door) -> tuple[int, str]:
     """Return the seconds for which the failover manager waits, and its name; 0 if it does not tell."""
     with suppress(ValueError, AttributeError):  # Patroni keeps a copy of the cluster's settings beside the data
-        settings = json.loads(_query_value(link, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
+        settings = json.loads(_query_value(connection, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
         return int(settings.get("ttl", PATRONI_WAITS_S)), "Patroni"
     if match := re.search(r"repmgrd.*?(?:-f|--config-file)[= ]*(\S+)", door.commands):
-        written = door.read(match[1])
-        return _repmgr_setting(written, "reconnect_attempts") * _repmgr_setting(written, "reconnect_interval"), "repmgr"
+        conf = door.read(match[1])
+        return _repmgr_setting(conf, "reconnect_attempts") * _repmgr_setting(conf, "reconnect_interval"), "repmgr"
     return 0, ""
 
 
@@ -99,10 +100,10 @@ def _repmgr_setting(conf: str, name: str) -> int:
     return int(line[1]) if line else REPMGR_DEFAULTS[name]
 
 
-def _query_value(link: Connection, query: str) -> str:
+def _query_value(connection: Connection, query: str) -> str:
     """Return a query's only value; nothing if the account may not ask."""
     with suppress(psycopg.Error):
-        [(found,)] = link.execute(query.encode())
+        [(found,)] = connection.execute(query.encode())
         return str(found or "")
     return ""
 
@@ -112,12 +113,12 @@ def compare_members(servers: RunningServers) -> Members:
     instances = servers.instances()
     streaming = []
     for instance in instances:
-        with servers.client(instance) as link:
-            streaming += [os.fsdecode(name) or "no name" for (name,) in link.execute(STANDBYS_QUERY)]
+        with servers.client(instance) as connection:
+            streaming += [os.fsdecode(name) or "no name" for (name,) in connection.execute(STANDBYS_QUERY)]
     listed_standbys = len(instances) - 1
     surplus = max(0, len(streaming) - listed_standbys)
     # The names that match no listed server come first.
-    named = sorted(
+    unlisted_first = sorted(
         streaming, key=lambda name: any(server.is_at(name) or server.name.endswith(name) for server in instances)
     )
-    return Members([f"a standby ({name})" for name in named[:surplus]])
+    return Members([f"a standby ({name})" for name in unlisted_first[:surplus]])

@@ -90,7 +90,7 @@ class Sweeper:
         self.name = f"chaosblink-{secrets.token_hex(8)}"
         self._pipe: int | None = None
 
-    def marked(self, statement: str, within_ms: int | None = None) -> str:
+    def mark_for_cancelling(self, statement: str, within_ms: int | None = None) -> str:
         """Return a statement that the sweeper cancels after `within_ms`, or else when this process ends.
 
         The mark is a comment, because PgPool reuses a session only for a client with the same `application_name`.
@@ -107,20 +107,20 @@ class Sweeper:
     def running(self, spec: Spec) -> Iterator[None]:
         """Fork the sweeper, which outlives this process. Enter this before any thread or event loop starts."""
         read_end, self._pipe = os.pipe()
-        ended, alive = os.pipe()  # only the sweeper keeps `alive` open, so `ended` becomes readable when it exits
+        exit_signal, held_by_sweeper = os.pipe()  # the first end becomes readable when the sweeper exits
         if not (pid := os.fork()):
-            _detach_and_sweep(spec, self.name, read_end, alive)
+            _detach_and_sweep(spec, self.name, read_end, held_by_sweeper)
         os.close(read_end)
-        os.close(alive)
+        os.close(held_by_sweeper)
         os.set_blocking(self._pipe, False)
         try:
             yield
         finally:
             os.close(self._pipe)
             self._pipe = None
-            if select.select([ended], [], [], WAIT_FOR_SWEEPER_S)[0]:
+            if select.select([exit_signal], [], [], WAIT_FOR_SWEEPER_S)[0]:
                 os.waitpid(pid, 0)
-            os.close(ended)
+            os.close(exit_signal)
 
 
 def own_sweeper() -> Sweeper:
@@ -133,7 +133,7 @@ def _sweeper_of(_pid: int) -> Sweeper:
     return Sweeper()
 
 
-def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
+def _detach_and_sweep(spec: Spec, name: str, pipe: int, held_by_sweeper: int) -> None:
     """Run in the forked process and never return.
 
     The engine waits for the client's pipes to close, so the sweeper must let go of all that it has inherited.
@@ -141,7 +141,7 @@ def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
     try:
         os.setsid()
         nothing = os.open(os.devnull, os.O_RDWR)
-        keep = {2, pipe, alive}  # 2 is stderr
+        keep = {2, pipe, held_by_sweeper}  # 2 is stderr
         for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - keep:
             os.dup2(nothing, number)
         raise_priority()  # raises this process's priority
@@ -158,8 +158,7 @@ class _SweeperProcess:
     def __init__(self, spec: Spec, name: str) -> None:
         self._spec, self._name = spec, name
         self._client_ended = False
-        self._due: set[Instance] = set()
-        """The servers that need another sweep."""
+        self._servers_to_sweep: set[Instance] = set()
         self._tasks: dict[Instance, asyncio.Task[None]] = {}
         self._lifelines: dict[Instance, Connection] = {}
 
@@ -184,13 +183,13 @@ class _SweeperProcess:
 
     def _sweep_every_server(self) -> None:
         for server in self._spec.instances_of("postgresql"):
-            self._due.add(server)
+            self._servers_to_sweep.add(server)
             if server not in self._tasks or self._tasks[server].done():
-                self._tasks[server] = asyncio.create_task(self._tend(server))
+                self._tasks[server] = asyncio.create_task(self._sweep_until_done(server))
 
-    async def _tend(self, server: Instance) -> None:
+    async def _sweep_until_done(self, server: Instance) -> None:
         """Sweep a server until it is quiet, no longer runs, or is no longer part of the platform."""
-        while server in self._due and server in self._spec.instances_of("postgresql"):
+        while server in self._servers_to_sweep and server in self._spec.instances_of("postgresql"):
             try:
                 await self._sweep(server)
             except OSError:  # the password's file was removed with the platform
@@ -200,7 +199,7 @@ class _SweeperProcess:
             except psycopg.Error as error:
                 if self._client_ended and "Connection refused" in str(error):
                     return
-                self._due.add(server)
+                self._servers_to_sweep.add(server)
                 await asyncio.sleep(CONNECT_EVERY_S)
 
     async def _sweep(self, server: Instance) -> None:
@@ -211,14 +210,14 @@ class _SweeperProcess:
                 if not self._client_ended:
                     self._lifelines[server] = await connect_async(**options)
                     await self._lifelines[server].execute(NO_TIMEOUTS)
-                while server in self._due:
-                    self._due.remove(server)
-                    lifeline = await self._lifeline(server)
+                while server in self._servers_to_sweep:
+                    self._servers_to_sweep.remove(server)
+                    lifeline = await self._lifeline_pid(server)
                     await connection.execute(SQL(SWEEP).format(name=self._name, lifeline=lifeline))
         finally:
             await self._drop_lifeline(server)
 
-    async def _lifeline(self, server: Instance) -> int:
+    async def _lifeline_pid(self, server: Instance) -> int:
         """Return the process id of the idle session that shows a server that the client lives; 0 after its end."""
         if self._client_ended:
             await self._drop_lifeline(server)

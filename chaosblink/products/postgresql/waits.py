@@ -56,17 +56,17 @@ _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|re
 def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]) -> list[FailoverWait]:
     """Return the waits of Patroni or repmgr as the first standby has them, because the standbys decide."""
     for server in target.instances("postgresql"):
-        with suppress(psycopg.Error), connect(server) as link:
-            [(is_standby, reads_files, sessions)] = link.execute(_STANDBY_QUERY).fetchall()
+        with suppress(psycopg.Error), connect(server) as connection:
+            [(is_standby, reads_files, sessions)] = connection.execute(_STANDBY_QUERY).fetchall()
             if not is_standby:
                 continue
             if any(name and name.startswith("Patroni") for name in sessions):
-                on_disk = server_files.patroni_configuration(link) if reads_files else ""
+                on_disk = server_files.patroni_configuration(connection) if reads_files else ""
                 return list(
                     patroni_waits(on_disk or _configuration_from_api(target, server), _kill_spares_patroni(target))
                 )
             if "repmgr" in sessions:
-                _, settings = server_files.repmgr_conf(target, server, link, reads_files)
+                _, settings = server_files.repmgr_conf(target, server, connection, reads_files)
                 return list(repmgr_waits(settings))
             return []
     return []
@@ -74,8 +74,8 @@ def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]
 
 def read_pgpool_waits(connect: Callable[[], Connection]) -> list[FailoverWait]:
     """Return PgPool's wait if the clients' address is a PgPool. Any other server refuses the command."""
-    with suppress(psycopg.Error, LookupError, ValueError), connect() as link:
-        rows = link.execute("PGPOOL SHOW ALL").fetchall()
+    with suppress(psycopg.Error, LookupError, ValueError), connect() as connection:
+        rows = connection.execute("PGPOOL SHOW ALL").fetchall()
         return list(pgpool_waits({name: value for name, value, *_ in rows}))
     return []
 
@@ -86,7 +86,7 @@ def _configuration_from_api(target: Target, server: Instance) -> str:
     named = configured_addresses(service, "patroni_api")
     for address in named or [Address(PATRONI_PORT)]:
         with suppress(NotChecked, KeyError):
-            pages = PatroniReader(address, not named).read(target, service, server, "/config")
+            pages = PatroniReader(address, is_a_guess=not named).read(target, service, server, "/config")
             return json.dumps(pages["/config"])
     return ""
 
@@ -104,11 +104,11 @@ def _kill_spares_patroni(target: Any) -> bool:
     return all(_OWN_PID_FILE.search(file) for file in pid_files)
 
 
-def patroni_waits(configuration: str, spared: bool = False) -> Iterator[FailoverWait]:
+def patroni_waits(configuration: str, patroni_survives_kill: bool = False) -> Iterator[FailoverWait]:
     """Yield the waits until the leader's key is free, from Patroni's configuration as JSON.
 
     1. If Patroni dies or is cut off, its key expires after `ttl`.
-    2. If a kill hits only PostgreSQL, Patroni is `spared`. It keeps the key while it tries to restart PostgreSQL.
+    2. If a kill hits only PostgreSQL, Patroni survives it, and keeps the key while it tries to restart PostgreSQL.
     """
     with suppress(ValueError, TypeError, AttributeError):  # the configuration may be anything
         stored = json.loads(configuration)
@@ -118,8 +118,8 @@ def patroni_waits(configuration: str, spared: bool = False) -> Iterator[Failover
         values = {name: str(live[name]) for name in PATRONI_DEFAULTS}
         values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}
         for wait in _until_key_expires(seconds["ttl"], seconds["loop_wait"], seconds["retry_timeout"]):
-            yield replace(wait, values=values, after="silence" if spared else "")
-        if spared:
+            yield replace(wait, values=values, after="silence" if patroni_survives_kill else "")
+        if patroni_survives_kill:
             yield _until_restarts_end(seconds["primary_start_timeout"], seconds["loop_wait"])
 
 

@@ -1,19 +1,18 @@
 """Our own writers for PostgreSQL. They insert rows with unique ids during a fault, as a Jepsen client would.
 
-A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
-After an error, `verdict` decides between `fail`, if nothing can have been committed, and `unknown`. Timed paths give up
-after a deadline, and measure the outage. *Patient* paths wait for any answer, and so catch a write that a frozen old
-primary acknowledges late.
+A *path* is one such client. The engine calls `open` once, `operate` for each attempt, and `close` at the end. After an
+error, `verdict` decides between `fail`, if nothing can have been committed, and `unknown`. `PostgresqlPath` gives up at
+a deadline, and so measures the outage. `PatientPostgresql` waits for any answer, and so catches a write that a frozen
+old primary acknowledges late.
 
-The run's `Spec` has the addresses and accounts, and `Kept` is a pool of connections. The *sweeper* is a process that
-cancels the writes that we abandon, and a *budget* limits our connections to one address.
+The *sweeper* is a process that cancels the writes that we abandon, and a *budget* limits our connections to one
+address.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-import re
 import socket
 import time
 from contextlib import suppress
@@ -32,9 +31,13 @@ from chaosblink.components import dns_cache
 from chaosblink.history import PATIENT_DIRECT, Outcome, Transfer, append_records, client_kind_of
 from chaosblink.instances import MANAGED_ENDPOINT, Service, split_hosts
 from chaosblink.products.postgresql.budget import Budgets
+from chaosblink.products.postgresql.errors import (
+    proves_no_write,
+    server_message,
+    short_reason,
+)
 from chaosblink.products.postgresql.issuer import file_with_needed_ca
 from chaosblink.products.postgresql.libpq import (
-    SERVER_MESSAGE,
     Connection,
     connect_async,
     connection_parameters,
@@ -46,71 +49,6 @@ from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.server import SERVER_IDENTITY_SQL
 from chaosblink.products.postgresql.sweeper import BELOW_WAITING_LIMIT_SQL, Sweeper, own_sweeper
 from chaosblink.recording.files import TRANSFERS
-
-STATES = {
-    "40001": "serialization failure: the transaction was rolled back",
-    "40P01": "deadlock: the transaction was rolled back",
-    "25006": "read-only transaction: a standby (or a primary being fenced) took no write",
-    "57P03": "cannot connect now: the server is starting, stopping or recovering",
-    "53300": "too many connections: refused before a session began",
-    "28P01": "wrong password: refused before a session began",
-    "28000": "not authorised to connect: refused before a session began",
-    "3D000": "no such database: refused before a session began",
-    "42P01": "no such table: refused by the parser",
-    "42501": "no privilege: refused by the executor before a row was written",
-    "53100": "disk full: the statement was rolled back",
-    "53200": "out of memory: the statement was rolled back",
-}
-"""SQLSTATE and why it proves that nothing was committed (PostgreSQL manual, appendix A, and the severity ERROR).
-
-Deliberately missing: 57P01 and 57P02 (a session ended while it waited for a standby has committed locally), class 08
-and PgPool's own 58000 (the answer to a COMMIT may have been lost), 57014 (seen after a cancelled wait).
-"""
-
-_REASONS_BY_MESSAGE = {
-    "refused": re.compile(r"Connection refused"),
-    "no-address": re.compile(r"has no address"),
-    "25006": re.compile(r"session is read-only|server is in hot standby mode"),
-    "unreachable": re.compile(r"No route to host|Network is unreachable|Host is unreachable"),
-    "connect-timeout": re.compile(r"timeout expired|timed out"),
-    "57P03": re.compile(r"starting up|shutting down|in recovery mode|not yet accepting|not accepting connections"),
-    "53300": re.compile(r"too many clients|remaining connection slots|too many connections"),
-    "28P01": re.compile(r"authentication failed"),
-    "connection-lost": re.compile(
-        r"server closed the connection|reset by peer|Broken pipe|connection is (lost|closed)"
-    ),
-}
-"""Short names for the errors without a SQLSTATE, by libpq's words."""
-
-
-def proves_no_write(error: BaseException) -> bool:
-    """Whether an error proves that the INSERT it answers was not and will not be committed."""
-    return isinstance(error, psycopg.Error) and error.sqlstate in STATES
-
-
-def short_reason(error: BaseException) -> str:
-    """Return a short name: the SQLSTATE, or what libpq's message says about the connection."""
-    if isinstance(error, psycopg.Error) and error.sqlstate:
-        return str(error.sqlstate)
-    if isinstance(error, TimeoutError):
-        return "deadline"
-    text = str(error)
-    for name, pattern in _REASONS_BY_MESSAGE.items():
-        if pattern.search(text):
-            return name
-    if _server_message(error):
-        return "login-refused"
-    last_line = text.strip().splitlines()[-1] if text.strip() else ""
-    return f"{type(error).__name__}: {last_line[:80]}"
-
-
-def _server_message(error: BaseException) -> str:
-    """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
-    if isinstance(error, psycopg.Error) and error.sqlstate:
-        return error.diag.message_primary or ""
-    match = SERVER_MESSAGE.search(str(error))
-    return match[1] if match else ""
-
 
 RECONNECT_APART_S = 0.1
 """The same interval as the path with new connections, so both measure an outage equally precisely."""
@@ -185,23 +123,23 @@ class PostgresqlPath:
         self._spec = spec
         self._route = route
         self._options = route.options(route.address, route.port)
-        self._sql = route.sql
+        self._with_table_names = route.sql
         self._sweeper = sweeper or own_sweeper()
-        self._patient = path.patient
-        self._hosts = rotate_addresses(route.address)
+        self._has_no_deadline = path.patient
+        self._rotating_hosts = rotate_addresses(route.address)
         """Yields the hosts in a rotating order, so that connections spread over several poolers."""
-        places = split_hosts(route.address, route.port)
-        self._search = HostSearch(places)
+        hosts_and_ports = split_hosts(route.address, route.port)
+        self._primary_search = HostSearch(hosts_and_ports)
         """Orders the hosts if they are a list of servers, among which we must find the primary."""
-        dns_cache.preload(*(host for host, _ in places))  # resolves the names ahead of the first write
+        dns_cache.preload(*(host for host, _ in hosts_and_ports))  # resolves the names ahead of the first write
         if route.sslmode and route.ca_file:
             # Only the CA that the first host needs, because libpq rereads the file for each connection.
-            self._options["sslrootcert"] = file_with_needed_ca(route.ca_file, *places[0])
-        self._fresh = path.path.endswith("/fresh")
-        self._kept: Pool[Connection] = Pool(self._connect, path.connections, RECONNECT_APART_S)
+            self._options["sslrootcert"] = file_with_needed_ca(route.ca_file, *hosts_and_ports[0])
+        self._connects_for_each_write = path.path.endswith("/fresh")
+        self._pool: Pool[Connection] = Pool(self._connect, path.connections, RECONNECT_APART_S)
         limit_for_writers = budget.connections_allowed(spec, "postgresql") - budget.RESERVED_CONNECTIONS
         self._budgets = Budgets(group=spec.folder, limit=limit_for_writers)
-        self._transfer_at = inf
+        self._next_transfer_at = inf
         """When the next transfer is due; never, until `open` has created the accounts."""
 
     async def open(self) -> None:
@@ -210,15 +148,18 @@ class PostgresqlPath:
             try:
                 async with await self._connect() as connection:
                     for statement in (CREATE_OPS_TABLE, CREATE_ACCOUNTS_TABLE, OPEN_ACCOUNTS):
-                        await connection.execute(self._sweeper.marked(self._sql(statement)), {"run": self._spec.run})
-                self._transfer_at = time.monotonic()
+                        await connection.execute(
+                            self._sweeper.mark_for_cancelling(self._with_table_names(statement)),
+                            {"run": self._spec.run},
+                        )
+                self._next_transfer_at = time.monotonic()
                 return
             except psycopg.Error:
                 await asyncio.sleep(0.5)
 
     async def operate(self, attempt: Attempt) -> None:
         """Insert the attempt's id, sometimes with a transfer; the answer names the server that committed it."""
-        connection = await (self._connect() if self._fresh else self._take())
+        connection = await (self._connect() if self._connects_for_each_write else self._take_from_pool())
         is_reusable = False
         try:
             written = await self._insert(connection, attempt)
@@ -231,70 +172,70 @@ class PostgresqlPath:
 
     async def close(self) -> None:
         """Close the idle connections (operations close their own)."""
-        for connection in self._kept.take_all_idle():
+        for connection in self._pool.take_all_idle():
             await connection.close()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
-        attempt.said = quotes.without_secrets(_server_message(error), [self._options.get("password", "")])
-        if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.are_spent:
+        attempt.said = quotes.without_secrets(server_message(error), [self._options.get("password", "")])
+        if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.is_any_exhausted:
             return "fail", "deadline-behind-unanswered-writes"
         return judge(error, attempt, proves_no_write(error), short_reason(error))
 
-    async def _take(self) -> Connection:
-        while is_closed_by_server(connection := await self._kept.take()):
-            self._kept.drop()
+    async def _take_from_pool(self) -> Connection:
+        while is_closed_by_server(connection := await self._pool.take()):
+            self._pool.drop()
             await connection.close()
         return connection
 
     async def _connect(self) -> Connection:
         """Connect through the clients' address. In a list of servers, try each until one is the primary."""
         if not self._route.listed:
-            return await self._dial(host=",".join(next(self._hosts)))
-        *earlier, last = self._search.order()
+            return await self._dial(host=",".join(next(self._rotating_hosts)))
+        *earlier, last = self._primary_search.order()
         for number, (host, port) in enumerate(earlier):
-            with suppress(psycopg.OperationalError), self._search.trying((host, port), first=not number):
+            with suppress(psycopg.OperationalError), self._primary_search.trying((host, port), first=not number):
                 return await self._dial(host=host, port=port)
-        with self._search.trying(last, first=not earlier):
+        with self._primary_search.trying(last, first=not earlier):
             return await self._dial(host=last[0], port=last[1])
 
-    async def _dial(self, **place: object) -> Connection:
+    async def _dial(self, **destination: object) -> Connection:
         """Connect within the budget. Retry with a rotated account, or with all CAs, if the error suggests that."""
-        options = self._options | place
-        every_ca = self._route.ca_file
+        options = self._options | destination
+        full_ca_file = self._route.ca_file
         try:
             return await self._budgets.connect(connect_async, with_resolved_hosts(options))
         except psycopg.OperationalError as error:
             if renew_account(self._options, self._route.password_file, options, error):
-                return await self._dial(**place)
-            is_narrowed = every_ca and options["sslrootcert"] != every_ca
+                return await self._dial(**destination)
+            is_narrowed = full_ca_file and options["sslrootcert"] != full_ca_file
             if not is_narrowed or "certificate verify failed" not in str(error):
                 raise
-        self._options["sslrootcert"] = every_ca  # this server has another CA than the first
-        return await self._dial(**place)
+        self._options["sslrootcert"] = full_ca_file  # this server has another CA than the first
+        return await self._dial(**destination)
 
     async def _insert(self, connection: Connection, attempt: Attempt) -> bool:
         """Return whether the row was written; False if too many writes already wait on the server."""
 
         def abandon() -> None:
-            self._budgets.of(connection).abandon(connection)
+            self._budgets.budget_of(connection).abandon(connection)
             cut_connection(connection)
             self._sweeper.wake()
 
-        def warned(notice: psycopg.errors.Diagnostic) -> None:
+        def note_warning(notice: psycopg.errors.Diagnostic) -> None:
             # "canceling wait for synchronous replication": committed here, but perhaps on no standby.
             if notice.severity_nonlocalized == "WARNING":
                 attempt.warning = f"warning: {notice.message_primary}"
 
-        connection.add_notice_handler(warned)
+        connection.add_notice_handler(note_warning)
         attempt.abort = abandon
         attempt.sent = True
         try:
             cursor = await connection.execute(self._next_statement(attempt), {"run": self._spec.run, "id": attempt.id})
             row = await cursor.fetchone()
         finally:
-            connection.remove_notice_handler(warned)
-        self._budgets.of(connection).served()
+            connection.remove_notice_handler(note_warning)
+        self._budgets.budget_of(connection).note_successful_write()
         if row is None:
             attempt.server = ""
             return False
@@ -321,23 +262,27 @@ class PostgresqlPath:
         """Return the next INSERT, marked so that the sweeper cancels it when the attempt's deadline has passed."""
         now = time.monotonic()
         statement = INSERT
-        if now >= self._transfer_at:
-            self._transfer_at = now + TRANSFER_EVERY_S
+        if now >= self._next_transfer_at:
+            self._next_transfer_at = now + TRANSFER_EVERY_S
             statement = TRANSFER
         deadline = attempt.start / 1e9 + attempt.deadline_s  # `start` is in nanoseconds
         left_ms = max(0, ceil(1000 * (deadline - now)))
-        return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
+        return self._sweeper.mark_for_cancelling(
+            self._with_table_names(statement), within_ms=None if self._has_no_deadline else left_ms
+        )
 
     async def _release(self, connection: Connection, is_reusable: bool) -> None:
-        if self._fresh:
+        if self._connects_for_each_write:
             await connection.close()
         elif is_reusable:
-            self._kept.give(connection)
-            if not self._patient and self._budgets.of(connection).is_spent:  # the other paths need some room too
+            self._pool.give(connection)
+            if (
+                not self._has_no_deadline and self._budgets.budget_of(connection).is_exhausted
+            ):  # the other paths need some room too
                 await self.close()
         else:
             # Reconnect after any error, so that the proxy chooses again: a standby would answer 25006 forever.
-            self._kept.drop()
+            self._pool.drop()
             await connection.close()
 
 
@@ -346,8 +291,8 @@ class PatientPostgresql(PostgresqlPath):
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)
-        self._kept = Pool(self._connect, path.connections, RECONNECT_AFTER_S, full=True)
-        self._direct = client_kind_of(path.path) == PATIENT_DIRECT
+        self._pool = Pool(self._connect, path.connections, RECONNECT_AFTER_S, full=True)
+        self._bypasses_service = client_kind_of(path.path) == PATIENT_DIRECT
         # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
 
@@ -355,7 +300,7 @@ class PatientPostgresql(PostgresqlPath):
         """Do nothing: the timed paths create the table and make the transfers."""
 
     async def _connect(self) -> Connection:
-        if not self._direct:
+        if not self._bypasses_service:
             return await super()._connect()
         servers = self._spec.instances_of("postgresql")
         hosts = {

@@ -55,31 +55,31 @@ def certificate_check_options(for_asyncio: bool = False) -> dict[str, Any]:
     }
 
 
-def verify_and_log_in(ca_file: str, names: Sequence[str], link: Any) -> None:
+def verify_and_log_in(ca_file: str, names: Sequence[str], connection: Any) -> None:
     """Log in if the server has one of the names, or without names, if its CA is in the file."""
-    _verify_certificate(link._sock, ca_file, names)
-    link.on_connect()
+    _verify_certificate(connection._sock, ca_file, names)
+    connection.on_connect()
 
 
-async def _verify_and_log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
-    _verify_certificate(link._writer.get_extra_info("ssl_object"), ca_file, names)
-    await link.on_connect()
+async def _verify_and_log_in_async(ca_file: str, names: Sequence[str], connection: Any) -> None:
+    _verify_certificate(connection._writer.get_extra_info("ssl_object"), ca_file, names)
+    await connection.on_connect()
 
 
-def _verify_certificate(secured: Any, ca_file: str, names: Sequence[str]) -> None:
+def _verify_certificate(tls_socket: Any, ca_file: str, names: Sequence[str]) -> None:
     from redis.exceptions import ConnectionError as Refusal  # a report needs no client library
 
-    if names and not matching_name(secured.getpeercert(), names):
+    if names and not matching_name(tls_socket.getpeercert(), names):
         raise Refusal(f"certificate verify failed: mismatch, it is issued for none of {', '.join(names)}")
     if ca_file and not names:
         trusted = _pem_without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)
-        chain = secured._sslobj.get_verified_chain()  # public since 3.13
+        chain = tls_socket._sslobj.get_verified_chain()  # public since 3.13
         bodies = ("".join(each.public_bytes().splitlines()[1:-1]) for each in chain)  # PEM without BEGIN and END
         if not any(body in trusted for body in bodies):
             raise Refusal("certificate verify failed: it is from another CA than ca.crt")
 
 
 @lru_cache(maxsize=4)
-def _pem_without_spaces(file: str, _written_at: int) -> str:
+def _pem_without_spaces(file: str, _modified_at: int) -> str:
     """Return a PEM file's text without white space. The time of its last change only renews the cache."""
     return re.sub(r"\s", "", Path(file).read_text(encoding="ascii", errors="ignore"))

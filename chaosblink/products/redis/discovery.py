@@ -1,8 +1,8 @@
 """Finds the masters, replicas and other Sentinels that one Sentinel knows, for the commands' option `--from URL`.
 
 The result is the *entries* (sections) that the user would otherwise write into a platform file. An entry never holds a
-password, only the name of its variable. So `secrets` has the possible passwords by variable, and `source` is the
-variable to try. `from_url` has the settings in the user's URL, and `CALLERS_ENVIRONMENT` is the user's environment.
+password, only the name of its environment variable, so `passwords` has the possible ones by variable. A `Member` is a
+name, a host and a port, and `CALLERS_ENVIRONMENT` is the user's environment.
 
 The engine calls `clusters`, `members` and `cluster_id` (`ProductDiscovery` in discovery/members.py).
 """
@@ -44,10 +44,10 @@ _PROCESS_PATTERN = "(redis|valkey)-(server|sentinel)"
 def clusters(url: Url) -> list[Cluster]:
     """Return a cluster for each master that the Sentinel watches, or for the one in the URL's path."""
     try:
-        from_url = RedisEntry.from_url(url)
+        url_settings = RedisEntry.from_url(url)
     except ValueError as error:
         raise PlatformError(str(error)) from None
-    return ask_hosts_in_turn(url, "Sentinel", partial(_ask_sentinel, url, from_url))
+    return ask_hosts_in_turn(url, "Sentinel", partial(_ask_sentinel, url, url_settings))
 
 
 def cluster_id(servers: Server, instance: Instance) -> str:  # noqa: ARG001
@@ -64,14 +64,16 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
     sentinels = servers.neighbour("sentinel")
     wants_sentinels = servers.name == sentinels.name
     for sentinel in answering if wants_sentinels else sentinels.instances():
-        with suppress(redis.RedisError), sentinels.client(sentinel) as link:
-            masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
-            records = _records_by_component(link, masters[sentinels.service.value("master")])[servers.name]
+        with suppress(redis.RedisError), sentinels.client(sentinel) as client:
+            masters = {each["name"]: each for each in sentinel_entries(client, "SENTINEL MASTERS")}
+            records = _records_by_component(client, masters[sentinels.service.value("master")])[servers.name]
             by_id = {each["runid"]: each for each in records if "disconnected" not in each["flags"]}
             priorities = {_as_member(each): each.get("slave-priority") for each in by_id.values()}
             itself = [Member(sentinel.name)] if wants_sentinels else []
             return itself + [
-                member for member in priorities if priorities[member] != "0" or any(map(member.is_listed_as, answering))
+                member
+                for member, priority in priorities.items()
+                if priority != "0" or any(map(member.is_listed_as, answering))
             ]
     return []
 
@@ -80,50 +82,55 @@ def _as_member(record: dict[str, str]) -> Member:
     return Member("", record["ip"], int(record["port"]))
 
 
-def _records_by_component(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
+def _records_by_component(client: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
     """Return a Sentinel's records of one master's servers (`redis`) and of its peers (`sentinel`)."""
-    replicas = sentinel_entries(link, "SENTINEL REPLICAS", master["name"])
-    peers = sentinel_entries(link, "SENTINEL SENTINELS", master["name"])
+    replicas = sentinel_entries(client, "SENTINEL REPLICAS", master["name"])
+    peers = sentinel_entries(client, "SENTINEL SENTINELS", master["name"])
     return {"redis": [master, *replicas], "sentinel": [peer for peer in peers if int(peer["port"])]}
 
 
-def _ask_sentinel(url: Url, from_url: EntryValues, host: str, port: int) -> list[Cluster]:
+def _ask_sentinel(url: Url, url_settings: EntryValues, host: str, port: int) -> list[Cluster]:
     """Ask one Sentinel, and return a cluster for each master that it watches."""
     asked = Member("", host, port)
-    redis_source = first_set_variable(*_REDIS_PASSWORD_VARIABLES) or _REDIS_PASSWORD_VARIABLES[0]
+    redis_variable = first_set_variable(*_REDIS_PASSWORD_VARIABLES) or _REDIS_PASSWORD_VARIABLES[0]
     # redis-cli would take a lone name for a password. We take it for a user, since a command line holds no password.
     if url.username and not url.password:
-        from_url = from_url | {"username": url.username, "password": ""}
-    secrets = {
-        redis_source: url.password or CALLERS_ENVIRONMENT.get(redis_source, ""),
+        url_settings = url_settings | {"username": url.username, "password": ""}
+    passwords = {
+        redis_variable: url.password or CALLERS_ENVIRONMENT.get(redis_variable, ""),
         _SENTINEL_PASSWORD_VARIABLE: CALLERS_ENVIRONMENT.get(_SENTINEL_PASSWORD_VARIABLE, ""),
     }
-    link, login = _find_working_login(
-        from_url, [asked], secrets, first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_source
+    client, login_keys = _find_working_login(
+        url_settings, [asked], passwords, first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_variable
     )
-    with link:
-        masters = _wanted_masters(link, url.path.strip("/"))
-        watched = {master["name"]: _records_by_component(link, master) for master in masters}
+    with client:
+        masters = _wanted_masters(client, url.path.strip("/"))
+        watched = {master["name"]: _records_by_component(client, master) for master in masters}
     is_here = program_answers_locally(_PROCESS_PATTERN, asked)
-    found = []
+    watched_clusters = []
     for name, records in watched.items():
         try:
-            # `located` turns the addresses that the Sentinel uses into ones that this machine can reach.
+            # The addresses that the Sentinel uses may mean something else on this machine.
             servers = with_reachable_hosts([_as_member(each) for each in records["redis"]], asked, is_here)
-            others = with_reachable_hosts([_as_member(each) for each in records["sentinel"]], asked, is_here)
-            entry = _redis_entry(from_url, servers, [asked, *others], secrets, redis_source)
+            peers = with_reachable_hosts([_as_member(each) for each in records["sentinel"]], asked, is_here)
+            redis_entry = _redis_entry(url_settings, servers, [asked, *peers], passwords, redis_variable)
         except PlatformError as error:
-            found.append(Cluster(name, {}, error=str(error)))
+            watched_clusters.append(Cluster(name, {}, error=str(error)))
             continue
-        content = {"redis": entry, "sentinel": {**server_list_for_file([asked, *others]), "master": name, **login}}
-        found.append(Cluster(name, content, {source: value for source, value in secrets.items() if value}))
-    return found
+        entries = {
+            "redis": redis_entry,
+            "sentinel": {**server_list_for_file([asked, *peers]), "master": name, **login_keys},
+        }
+        watched_clusters.append(
+            Cluster(name, entries, {variable: value for variable, value in passwords.items() if value})
+        )
+    return watched_clusters
 
 
-def _wanted_masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
+def _wanted_masters(client: redis.Redis, wanted: str) -> list[dict[str, str]]:
     """Return the wanted master, or all. A number is an application's database, unless a master has that name."""
     try:
-        masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
+        masters = {each["name"]: each for each in sentinel_entries(client, "SENTINEL MASTERS")}
     except redis.exceptions.NoPermissionError:
         raise PlatformError("allow the user +sentinel|masters, +sentinel|replicas and +sentinel|sentinels") from None
     except redis.ResponseError:
@@ -136,71 +143,79 @@ def _wanted_masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
 
 
 def _redis_entry(
-    from_url: EntryValues, servers: list[Member], sentinels: list[Member], secrets: EntryValues, source: str
+    url_settings: EntryValues, servers: list[Member], sentinels: list[Member], passwords: EntryValues, variable: str
 ) -> dict[str, Any]:
     """Return the entry of Redis, with the account that the first answering server accepts.
 
     We try the account on one server here, because the conformance rules would send a wrong password to all at once.
     """
-    login = _account_keys(from_url, source) if secrets[source] else {}
+    login_keys = _account_keys(url_settings, variable) if passwords[variable] else {}
     for server in servers:
         with suppress(redis.RedisError):
-            link, login = _find_working_login(from_url, [server, *servers, *sentinels], secrets, source)
-            link.close()
+            client, login_keys = _find_working_login(url_settings, [server, *servers, *sentinels], passwords, variable)
+            client.close()
             break
     if files := {
-        name: f"file:{Path(from_url[name]).absolute()}" for name in TLS_FILE_OPTIONS.values() if name in from_url
+        name: f"file:{Path(url_settings[name]).absolute()}"
+        for name in TLS_FILE_OPTIONS.values()
+        if name in url_settings
     }:
-        login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
-    return server_list_for_file(servers) | ({TLS_KEY: from_url[TLS_KEY]} if TLS_KEY in from_url else {}) | login
+        login_keys["account"] = login_keys.get("account", {"password": "file:/dev/null"}) | files
+    return (
+        server_list_for_file(servers)
+        | ({TLS_KEY: url_settings[TLS_KEY]} if TLS_KEY in url_settings else {})
+        | login_keys
+    )
 
 
-def _account_keys(from_url: EntryValues, source: str) -> dict[str, Any]:
-    """Return the keys of an entry for an account whose password is in the variable `source`."""
-    user = {"username": from_url["username"]} if from_url.get("username", "default") != "default" else {}
-    return {**user, "account": {"password": f"env:{source}"}}
+def _account_keys(url_settings: EntryValues, variable: str) -> dict[str, Any]:
+    """Return the keys of an entry for an account whose password is in the variable `variable`."""
+    user = {"username": url_settings["username"]} if url_settings.get("username", "default") != "default" else {}
+    return {**user, "account": {"password": f"env:{variable}"}}
 
 
-def _client_options(from_url: EntryValues, known: list[Member]) -> dict[str, Any]:
-    """Return redis-py's options for a client whose server may have a certificate for any `known` member."""
+def _client_options(url_settings: EntryValues, known_members: list[Member]) -> dict[str, Any]:
+    """Return redis-py's options for a client whose server may have a certificate for any `known_members` member."""
     options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), REPLY_TIMEOUT_S)
     options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
-    if TLS_KEY not in from_url:
+    if TLS_KEY not in url_settings:
         return options
-    options |= {option: from_url[name] for option, name in TLS_FILE_OPTIONS.items() if name in from_url}
+    options |= {option: url_settings[name] for option, name in TLS_FILE_OPTIONS.items() if name in url_settings}
     options |= {"ssl": True, "ssl_check_hostname": False}
-    if from_url[TLS_KEY] == "unverified":
+    if url_settings[TLS_KEY] == "unverified":
         return options | {"ssl_cert_reqs": "none"}
-    names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS_KEY] == "yes" else []
-    check_then_log_in = partial(certificates.verify_and_log_in, from_url.get(CA_CERT_KEY, ""), names)
+    names = list(dict.fromkeys(member.host for member in known_members)) if url_settings[TLS_KEY] == "yes" else []
+    check_then_log_in = partial(certificates.verify_and_log_in, url_settings.get(CA_CERT_KEY, ""), names)
     return options | {"ssl_cert_reqs": "required", "redis_connect_func": check_then_log_in}
 
 
 def _find_working_login(
-    from_url: EntryValues, known: list[Member], secrets: EntryValues, source: str
+    url_settings: EntryValues, known_members: list[Member], passwords: EntryValues, variable: str
 ) -> tuple[redis.Redis, dict[str, Any]]:
-    """Return a client of the first `known` server, and the entry's keys for the account that it has accepted.
+    """Return a client of the first `known_members` server, and the entry's keys for the account that it has accepted.
 
     Often only Redis has a password, so an anonymous login is tried too. The URL's user is that of Redis, so only the
     Sentinels' own password is also tried without it.
     """
-    _, host, port = known[0]
-    options = _client_options(from_url, known)
-    logins = [_account_keys(from_url, source)] if secrets[source] else []
-    if source == _SENTINEL_PASSWORD_VARIABLE and any("username" in each for each in logins):
-        logins.append(_account_keys({}, source))
+    _, host, port = known_members[0]
+    options = _client_options(url_settings, known_members)
+    logins = [_account_keys(url_settings, variable)] if passwords[variable] else []
+    if variable == _SENTINEL_PASSWORD_VARIABLE and any("username" in each for each in logins):
+        logins.append(_account_keys({}, variable))
     anonymous: dict[str, Any] = {}
-    attempts = [*logins, anonymous] if "username" in from_url else [anonymous, *logins[:1]]
+    attempts = [*logins, anonymous] if "username" in url_settings else [anonymous, *logins[:1]]
     for login in attempts:
-        password = secrets[source] if login else None
-        link = redis.Redis(host, port, username=login.get("username"), password=password, **options)
+        password = passwords[variable] if login else None
+        client = redis.Redis(host, port, username=login.get("username"), password=password, **options)
         with suppress(redis.AuthenticationError):
             with suppress(redis.ResponseError):  # the account need not have this right
-                link.ping()
-            return link, login
-        link.close()
-    step = f"export the right one as {source}"
-    if source != _SENTINEL_PASSWORD_VARIABLE:
-        other = "that of Sentinels without this user" if "username" in from_url else "a different one of the Sentinels"
-        step += f", and {other} as {_SENTINEL_PASSWORD_VARIABLE}"
-    raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")
+                client.ping()
+            return client, login
+        client.close()
+    remedy = f"export the right one as {variable}"
+    if variable != _SENTINEL_PASSWORD_VARIABLE:
+        other = (
+            "that of Sentinels without this user" if "username" in url_settings else "a different one of the Sentinels"
+        )
+        remedy += f", and {other} as {_SENTINEL_PASSWORD_VARIABLE}"
+    raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {remedy}")

@@ -1,10 +1,8 @@
 """Predicts which replica the Sentinels would promote now, by repeating their choice (sentinel.c in Redis).
 
-`Failover` holds the `ServerState` of each server, which is its replies to INFO, CONFIG GET and ACL LIST, and the
-`SentinelView` of each Sentinel, which is its entries for the master and the replicas. Both are kept by the server's
-name. The conformance rules in `successor_rules.py` ask it their questions. An *entry* is a row of SENTINEL MASTERS,
-REPLICAS or SENTINELS. `servers.gaps` collects the errors of servers that could not be read; with a gap, a rule cannot
-pass.
+The conformance rules make a `Failover`, which reads all servers and Sentinels, and then ask it their questions. An
+*entry* is a row of SENTINEL MASTERS, REPLICAS or SENTINELS. `servers.each(reader)` returns a reader's result for each
+server by name, and adds the errors to `servers.gaps`; a rule with such an error cannot pass.
 """
 
 from __future__ import annotations
@@ -12,6 +10,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
+from typing import NamedTuple
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import Instance, authority
@@ -21,12 +20,10 @@ from chaosblink.products.redis.readings import (
     PROMOTION_COMMANDS,
     REPLICATION_COMMANDS,
     ReadRealCommand,
-    ReadRenamedCommands,
-    SentinelView,
     ServerState,
     read_state,
-    read_views,
 )
+from chaosblink.products.redis.sentinel_readings import ReadRenamedCommands, SentinelView, read_views
 
 _MAX_PING_AGE_MS = 5000
 _MAX_INFO_AGE_MS = 30_000
@@ -52,7 +49,7 @@ def accepts_replication_login(server: ServerState, follower: ServerState) -> boo
     if password and not follower.settings.get("masteruser") and _needs_no_password(server):
         return False  # AUTH without a name is an error if the default user has no password
     try:
-        accepted = server.users.get(replication_user(follower), frozenset())
+        accepted = server.password_hashes.get(replication_user(follower), frozenset())
     except NotChecked:  # we may not read the ACL, but `requirepass` tells the default user's password
         if replication_user(follower) != "default" or not server.settings["requirepass"]:
             raise
@@ -62,7 +59,7 @@ def accepts_replication_login(server: ServerState, follower: ServerState) -> boo
 
 def _needs_no_password(server: ServerState) -> bool:
     """Return whether a server's default user needs no password."""
-    return not server.settings["requirepass"] and "nopass" in server.users.get("default", ())
+    return not server.settings["requirepass"] and "nopass" in server.password_hashes.get("default", ())
 
 
 def replication_user(follower: ServerState) -> str:
@@ -70,35 +67,54 @@ def replication_user(follower: ServerState) -> str:
     return (follower.settings["masterauth"] and follower.settings.get("masteruser")) or "default"
 
 
+class _Standing(NamedTuple):
+    """What decides whether a Sentinel chooses a replica."""
+
+    priority: int
+    is_detached: bool
+    """Whether it has lost its connection to the master."""
+    detached_ms: int
+
+
 class Failover:
     """One master with its replicas and its Sentinels, as far as they answer."""
 
     def __init__(self, servers: Servers) -> None:
+        """Read the servers and the Sentinels. Raise if a server, or every Sentinel, cannot be read."""
         servers.need_single_servers()
         self._servers = servers
-        self.leader = servers.leader.name
+        self.master_name = servers.leader.name
+        """The name of the real master."""
         self.states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
         if not sentinels.instances():
             raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
         # A platform with several masters calls them set-1, set-2 and so on.
-        master_name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
-        tolerant = replace(servers, gaps=[])  # a silent Sentinel is no gap here, because its own rules report it
-        views = tolerant.each(read_views, [sentinel for sentinel in sentinels.instances() if sentinel.address])
-        if not views:
-            raise tolerant.gaps[0] if tolerant.gaps else ConnectionError("no Sentinel runs")
+        watched_name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
+        ignoring_errors = replace(servers, gaps=[])  # a silent Sentinel is no gap here, because its own rules report it
+        views_by_sentinel = ignoring_errors.each(
+            read_views, [sentinel for sentinel in sentinels.instances() if sentinel.address]
+        )
+        if not views_by_sentinel:
+            raise ignoring_errors.gaps[0] if ignoring_errors.gaps else ConnectionError("no Sentinel runs")
         if servers.gaps:
             raise servers.gaps.pop()
-        watching = {name: by_master[master_name] for name, by_master in views.items() if by_master[master_name].master}
-        self.views = {name: view for name, view in watching.items() if self.name_of(view.master) == self.leader}
+        watching = {
+            name: by_master[watched_name]
+            for name, by_master in views_by_sentinel.items()
+            if by_master[watched_name].master
+        }
+        self.views = {
+            name: view for name, view in watching.items() if self.server_name_of(view.master) == self.master_name
+        }
         """The view of each Sentinel that watches the real master."""
-        self.astray = {name: view.master for name, view in watching.items() if name not in self.views}
+        self.misdirected_sentinels = {name: view.master for name, view in watching.items() if name not in self.views}
         """The master's entry of each Sentinel that watches another server instead."""
-        sends_abort = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
-        self._orders = (*PROMOTION_COMMANDS, ABORT_COMMAND) if sends_abort else PROMOTION_COMMANDS
+        sends_abort = any(view.own_info.get("valkey_version") == "9.0.0" for view in self.views.values())
+        self._sentinel_commands = (*PROMOTION_COMMANDS, ABORT_COMMAND) if sends_abort else PROMOTION_COMMANDS
         """The commands with which these Sentinels promote or redirect a server."""
 
-    def name_of(self, entry: Fields) -> str:
+    def server_name_of(self, entry: Fields) -> str:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
         by_id = (name for name, state in self.states.items() if state.info["run_id"] == entry["runid"])
         by_address = (
@@ -106,80 +122,99 @@ class Failover:
         )
         return next(by_id, "") or next(by_address, address_of(entry))
 
-    def reached(self, view: SentinelView) -> dict[str, Fields]:
+    def reachable_replicas(self, view: SentinelView) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders, with its entry for each.
 
         It has no entry for a replica with `replica-announced no`. That counts if a Sentinel is connected to it.
         """
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _MAX_INFO_AGE_MS]
-        reachable = {self.name_of(each): each for each in fresh}
+        reachable = {self.server_name_of(each): each for each in fresh}
         for name, state in self.states.items():
             if state.info.get("replica_announced") == 0 and state.sentinel_users:
                 reachable[name] = {}
-        return {name: each for name, each in reachable.items() if name != self.leader}
+        return {name: each for name, each in reachable.items() if name != self.master_name}
 
-    def choice(self, view: SentinelView) -> list[str]:
+    def best_replicas(self, view: SentinelView) -> list[str]:
         """Return the replicas of which a Sentinel promotes one. Their offsets at that moment decide between them."""
         ranks = {}
-        for name, entry in self.reached(view).items():
-            priority, is_detached, detached_ms = self._standing(name, entry)
-            if priority and detached_ms <= _MAX_DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
-                ranks[name] = priority, is_detached  # the lowest priority wins, and then an attached replica
+        for name, entry in self.reachable_replicas(view).items():
+            replica = self._standing(name, entry)
+            if not replica.priority:  # 0 forbids its promotion
+                continue
+            if replica.detached_ms <= _MAX_DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
+                ranks[name] = (
+                    replica.priority,
+                    replica.is_detached,
+                )  # the lowest priority wins, then an attached replica
         best = min(ranks.values(), default=None)
         return [name for name, rank in ranks.items() if rank == best]
 
-    def _standing(self, name: str, entry: Fields) -> tuple[int, bool, int]:
-        """Return a replica's priority, whether it is detached from the master, and for how many milliseconds.
-
-        The server's own INFO counts before the Sentinel's entry, because a Sentinel reads that again before it chooses.
-        """
+    def _standing(self, name: str, entry: Fields) -> _Standing:
+        """Prefer the server's own INFO to the Sentinel's entry, because a Sentinel rereads it before it chooses."""
         if name not in self.states:
-            is_detached = entry["master-link-status"] != "ok"
-            return int(entry["slave-priority"]), is_detached, int(entry["master-link-down-time"])
+            return _Standing(
+                is_detached=entry["master-link-status"] != "ok",
+                priority=int(entry["slave-priority"]),
+                detached_ms=int(entry["master-link-down-time"]),
+            )
         info = self.states[name].info
-        return info["slave_priority"], not self.follows(name), 1000 * info.get("master_link_down_since_seconds", 0)
+        return _Standing(
+            priority=info["slave_priority"],
+            is_detached=not self.follows_master(name),
+            detached_ms=1000 * info.get("master_link_down_since_seconds", 0),
+        )
 
-    def follows(self, name: str) -> bool:
+    def follows_master(self, name: str) -> bool:
         """Return whether a replica receives the master's writes."""
         info = self.states[name].info
-        master_info = self.states[self.leader].info
+        master_info = self.states[self.master_name].info
         return bool(info["master_link_status"] == "up" and info["master_replid"] == master_info["master_replid"])
 
-    def is_chained(self, name: str) -> bool:
+    def may_be_chained(self, name: str) -> bool:
         """Return whether a replica may follow another replica, which hides it from the Sentinels."""
-        return any(state.replicas for other, state in self.states.items() if other not in (name, self.leader))
+        return any(
+            state.prompt_replica_count for other, state in self.states.items() if other not in (name, self.master_name)
+        )
 
     @property
     def candidates(self) -> dict[str, ServerState]:
         """Every replica that may be promoted, because any Sentinel may lead the failover."""
-        names = sorted({name for view in self.views.values() for name in self.choice(view)})
+        names = sorted({name for view in self.views.values() for name in self.best_replicas(view)})
         if unread := [name for name in names if name not in self.states]:
             why = f"the Sentinels may promote {', '.join(unread)}, which could not be read"
             self._servers.gaps.append(NotChecked(why, "name every replica in a platform file"))
         return {name: self.states[name] for name in names if name in self.states}
 
-    def refusals(self, server: ServerState) -> dict[str, list[str]]:
+    def rights_that_sentinels_lack(self, server: ServerState) -> dict[str, list[str]]:
         """Return the rights that each of the Sentinels' users lacks to promote or redirect a server."""
-        users = sorted(server.sentinel_users) if server.restricted else []
-        return {user: rights for user in users if (rights := server.denied(user, self._orders))}
+        users = sorted(server.sentinel_users) if server.restricted_users else []
+        return {user: rights for user in users if (rights := server.missing_rights(user, self._sentinel_commands))}
 
-    def misnamed(self, name: str) -> list[str]:
+    def commands_without_working_name(self, name: str) -> list[str]:
         """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
-        if not (hidden := self.states[name].hidden(self._orders)):
+        if not (unavailable := self.states[name].renamed_or_disabled(self._sentinel_commands)):
             return []
-        if renamings := self._renamings():
+        if renamings := self._read_renamings():
             [server] = (server for server in self._servers.answers if server.name == name)
-            sent = {(command, renaming.get(command, command)) for command in hidden for renaming in renamings}
-            # `ReadRealCommand` asks the server which command it runs under the word that a Sentinel would send.
+            commands_and_aliases = {
+                (command, renaming.get(command, command)) for command in unavailable for renaming in renamings
+            }
+            # `ReadRealCommand` asks the server which command it runs under the alias that a Sentinel would send.
             return sorted(
-                {command for command, word in sent if self._servers.read(ReadRealCommand(word), server) != command}
+                {
+                    command
+                    for command, alias in commands_and_aliases
+                    if self._servers.read(ReadRealCommand(alias), server) != command
+                }
             )
-        if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:
+        if disabled := [each for each in unavailable if self.states[name].is_command_disabled(each)]:
             return disabled
-        why = f"the Sentinels need {' and '.join(hidden)}, and only their files show whether they know the new name"
+        why = (
+            f"the Sentinels need {' and '.join(unavailable)}, and only their files show whether they know the new name"
+        )
         raise NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file")
 
-    def _renamings(self) -> list[dict[str, str]]:
+    def _read_renamings(self) -> list[dict[str, str]]:
         """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
         servers = self._servers
         runs_in_pods = "selector" in servers.entry
@@ -188,28 +223,32 @@ class Failover:
         renamings = []
         for sentinel in servers.component.neighbour("sentinel").instances():
             if view := self.views.get(sentinel.name):
-                renaming = servers.read(ReadRenamedCommands(view.own["config_file"], view.master["name"]), sentinel)
+                renaming = servers.read(
+                    ReadRenamedCommands(view.own_info["config_file"], view.master["name"]), sentinel
+                )
                 if renaming is None:
                     return []
                 renamings.append(renaming)
         return renamings
 
-    def replicas_of(self, successor: str) -> int:
+    def replica_count_after_promotion(self, successor: str) -> int:
         """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
-        others = {name for view in self.views.values() for name in self.reached(view)} - {successor}
-        new = self.states[successor]
-        return new.replicas + sum(name not in self.states or self._can_follow(name, new) for name in others)
+        others = {name for view in self.views.values() for name in self.reachable_replicas(view)} - {successor}
+        new_master = self.states[successor]
+        return new_master.prompt_replica_count + sum(
+            name not in self.states or self._can_follow(name, new_master) for name in others
+        )
 
     def _can_follow(self, name: str, master: ServerState) -> bool:
         """Return whether the Sentinels can redirect a replica to a new master, and that master lets it copy."""
         replica = self.states[name]
         with suppress(NotChecked):  # the rule about promotions reports that
-            if self.misnamed(name) or self.refusals(replica):
+            if self.commands_without_working_name(name) or self.rights_that_sentinels_lack(replica):
                 return False
         return (
             accepts_replication_login(master, replica)
-            and not master.hidden(REPLICATION_COMMANDS)
-            and not master.denied(replication_user(replica), REPLICATION_COMMANDS)
+            and not master.renamed_or_disabled(REPLICATION_COMMANDS)
+            and not master.missing_rights(replication_user(replica), REPLICATION_COMMANDS)
         )
 
 

@@ -43,8 +43,9 @@ def unless_failover_pending(servers: Servers, fix: str) -> str:
         return fix
     with suppress(NotChecked, ConnectionError):
         failover = Failover(replace(servers, gaps=[]))  # its read errors must not count against the calling rule
-        # A Sentinel is `astray` if it watches another server than the master.
-        if not failover.astray and all(view.master["flags"] == "master" for view in failover.views.values()):
+        if not failover.misdirected_sentinels and all(
+            view.master["flags"] == "master" for view in failover.views.values()
+        ):
             return fix
     return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
 
@@ -53,32 +54,32 @@ def unless_data_is_wiped(servers: Servers, states: Mapping[str, ServerState], fi
     """Return a fix that lets replicas connect, unless one has more data than the master, which it would then copy."""
     if len(servers.leaders) != 1 or not (master := states.get(servers.leader.name)):
         return "first let exactly one master lead, then ask again"
-    fuller = [
+    with_more_data = [
         name
         for name, state in states.items()
-        if state.info["master_replid"] != master.info["master_replid"] and state.keys > master.keys
+        if state.info["master_replid"] != master.info["master_replid"] and state.key_count > master.key_count
     ]
-    if fuller:
+    if with_more_data:
         return (
-            f"first back up {', '.join(fuller)}, and decide which server should lead: {servers.leader.name} has "
-            "fewer keys, and a replica that connects drops its own"
+            f"first back up {', '.join(with_more_data)}, and decide which server should lead: "
+            f"{servers.leader.name} has fewer keys, and a replica that connects drops its own"
         )
     return fix
 
 
 def how_to_set(states: Mapping[str, ServerState], *settings: str) -> str:
     """Return the commands that change and save settings. Redis 6 takes only one at a time."""
-    if busy := [name for name, state in states.items() if state.is_rewriting]:
+    if busy := [name for name, state in states.items() if state.is_rewriting_aof]:
         return WAIT_FOR_AOF_REWRITE.format(", ".join(busy))
     commands = ", ".join(f"`CONFIG SET {each}`" for each in settings)
     return f"on {', '.join(states)}, run {commands} and {how_to_save(*(state.info for state in states.values()))}"
 
 
-def how_to_grant(name: str, server: ServerState, user: str, rights: list[str]) -> str:
+def how_to_grant(server_name: str, state: ServerState, user: str, rights: list[str]) -> str:
     """Return the commands that give a user further rights."""
-    if server.is_rewriting:
-        return WAIT_FOR_AOF_REWRITE.format(name)
-    return f"on {name}, run `ACL SETUSER {shlex.quote(user)} {' '.join(rights)}` and {how_to_save_users(server)}"
+    if state.is_rewriting_aof:
+        return WAIT_FOR_AOF_REWRITE.format(server_name)
+    return f"on {server_name}, run `ACL SETUSER {shlex.quote(user)} {' '.join(rights)}` and {how_to_save_users(state)}"
 
 
 def how_to_save_users(server: ServerState) -> str:
@@ -92,7 +93,7 @@ def how_to_require_a_replica(servers: Servers, states: Mapping[str, ServerState]
     """Return how to fence a lone master. With fewer than two replicas, that stops writes now or after a failover."""
     replicas = 0
     if servers.is_healthy and not servers.gaps:  # a backup or a migration also connects as a replica
-        replicas = min(states[servers.leader.name].replicas, len(servers.followers) + servers.unlisted)
+        replicas = min(states[servers.leader.name].prompt_replica_count, len(servers.followers) + servers.unlisted)
     if replicas < 2:
         return "first let two replicas follow the master, then ask again; or accept the loss with may_lose"
     configured = int(states[servers.leader.name].settings[MIN_REPLICAS])
@@ -105,7 +106,7 @@ def how_to_require_a_replica(servers: Servers, states: Mapping[str, ServerState]
 
 def how_to_enable_aof(servers: Servers, states: Mapping[str, ServerState]) -> str:
     """Return how to turn the append-only file on. A server that cannot write that file refuses all writes."""
-    if any(state.info.get(name, "ok") != "ok" for state in states.values() for name in SAVE_STATUS_FIELDS):
+    if any(state.info.get(field, "ok") != "ok" for state in states.values() for field in SAVE_STATUS_FIELDS):
         return "first repair the disk on which saving fails, then ask again"
     for server_name, state in states.items():
         if 0 < state.info.get("total_system_memory", 0) < 2 * state.info["used_memory"]:
@@ -118,7 +119,7 @@ def how_to_enable_aof(servers: Servers, states: Mapping[str, ServerState]) -> st
     )
 
 
-def how_to_align_setting(servers: Servers, states: Mapping[str, ServerState], name: str) -> str:
+def how_to_align_setting(servers: Servers, states: Mapping[str, ServerState], setting: str) -> str:
     """Return how to make a setting equal on all servers, without harming the master's clients.
 
     All get the master's value. For a limit, all get the highest value instead, because a lower one would hit clients
@@ -126,21 +127,21 @@ def how_to_align_setting(servers: Servers, states: Mapping[str, ServerState], na
     """
     if not servers.is_healthy or servers.gaps:
         return "first bring every server into service, then ask again"
-    values = {server_name: state.settings[name] for server_name, state in states.items()}
-    wanted = values[servers.leader.name]
+    values_by_server = {server_name: state.settings[setting] for server_name, state in states.items()}
+    wanted = values_by_server[servers.leader.name]
     caution = ""
-    if name in LIMIT_SETTINGS:
-        wanted = max(values.values(), key=int) if int(wanted) else wanted
+    if setting in LIMIT_SETTINGS:
+        wanted = max(values_by_server.values(), key=int) if int(wanted) else wanted
         caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
-    differing = {server_name: state for server_name, state in states.items() if values[server_name] != wanted}
+    differing = {server_name: state for server_name, state in states.items() if values_by_server[server_name] != wanted}
     for server_name, state in differing.items():
-        if name.startswith("maxmemory") and state.settings.get("replica-ignore-maxmemory") == "no":
+        if setting.startswith("maxmemory") and state.settings.get("replica-ignore-maxmemory") == "no":
             return (
                 f"first turn replica-ignore-maxmemory on for {server_name}, which would otherwise evict keys; ask again"
             )
-        if name == "notify-keyspace-events" and values[server_name] and _has_listeners(state):
+        if setting == "notify-keyspace-events" and values_by_server[server_name] and _has_listeners(state):
             return f"choose a value that also suits the subscribers of {server_name}, and give it to every server"
-    return how_to_set(differing, f"{name} {shlex.quote(wanted)}") + caution
+    return how_to_set(differing, f"{setting} {shlex.quote(wanted)}") + caution
 
 
 def _has_listeners(server: ServerState) -> bool:

@@ -4,7 +4,7 @@ Redis replicates asynchronously, so a failover may lose plain writes by design. 
 replica, and should survive. The *patient* writers, which have no deadline, send WAIT unless the server is a managed
 service.
 
-A `Round` is the record of one fault. It has the clients' operations (`written`, of which `patient` is a part), and what
+A `Round` is the record of one fault. It has the clients' operations (`all_writes`), and what
 each server held afterwards (`final_reads`). An operation's `path` names its store and its kind of writer.
 """
 
@@ -36,17 +36,17 @@ def redis_writes(recorded: Round) -> dict[str, WriteTally]:
     every_writer_waits = only_confirmed_count(recorded)
     is_managed_service = MANAGED_ENDPOINT in recorded.proof
     waiting_writers = () if is_managed_service else PATIENT_KINDS
-    ids_by_kind: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
+    ids_by_category: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
     for op in recorded.all_writes:
         if op.outcome == "ok" and store_of(op.path) == recorded.store:
             waited = not skips_replica_wait(op) and (every_writer_waits or client_kind_of(op.path) in waiting_writers)
-            ids_by_kind["confirmed" if waited else "plain"].add(op.id)
+            ids_by_category["confirmed" if waited else "plain"].add(op.id)
     longest_wait_ms = _longest_wait_ms(recorded)
     tallies = {}
-    for kind, ids in ids_by_kind.items():
+    for category, ids in ids_by_category.items():
         if ids:
             lost_count = len(ids & lost) if master_was_read else None
-            tallies[kind] = WriteTally(len(ids), lost_count, longest_wait_ms if kind == "confirmed" else None)
+            tallies[category] = WriteTally(len(ids), lost_count, longest_wait_ms if category == "confirmed" else None)
     return tallies
 
 

@@ -1,11 +1,10 @@
 """Redis's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
 
-A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name. A server's `ServerState`
-is its replies to INFO, CONFIG GET and ACL LIST. `fixes` words the commands that repair a finding.
+A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong, a `Risk` if the next
+failover would still work, and `Unexamined` for a caveat. A finding without a fix gets the one in its `@rule`.
 
-`servers.entry` is Redis's section of the user's platform file, in which `may_lose` accepts lost writes. An *endpoint*
-is a managed service, of which we reach only the master.
+`servers.each(reader)` calls a reader for every server, and returns the results by name; `compared` does so if there are
+at least two. `servers.entry` is Redis's section of the user's platform file, and an *endpoint* is a managed service.
 """
 
 from __future__ import annotations
@@ -81,14 +80,16 @@ def lone_master(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDER_DECIDES)
     states = servers.each(read_state)
-    for name in (MIN_REPLICAS, MAX_LAG):
-        if unlimited := [server_name for server_name, state in states.items() if state.settings[name] == "0"]:
-            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.how_to_require_a_replica(servers, states))
-    if late := [name for name, state in states.items() if int(state.settings[MAX_LAG]) > _LONGEST_LAG_S]:
-        why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
+    for setting in (MIN_REPLICAS, MAX_LAG):
+        if unlimited := [server_name for server_name, state in states.items() if state.settings[setting] == "0"]:
+            yield Finding(f"{setting} is 0 on {', '.join(unlimited)}", fixes.how_to_require_a_replica(servers, states))
+    if lagging_too_long := [name for name, state in states.items() if int(state.settings[MAX_LAG]) > _LONGEST_LAG_S]:
+        why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(lagging_too_long)}"
         yield Finding(why, fixes.how_to_require_a_replica(servers, states))
-    all_stop = all("0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values())
-    if states and all_stop and not late:
+    all_stop_when_alone = all(
+        "0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values()
+    )
+    if states and all_stop_when_alone and not lagging_too_long:
         lag = max(int(state.settings[MAX_LAG]) for state in states.values())
         yield Unexamined(
             f"whether you can afford to lose about {lag} s of confirmed writes ({MAX_LAG}): Redis is always "
@@ -126,11 +127,11 @@ def masterauth(servers: Servers) -> Found:
     for server_name, state in states.items():
         others = {name: other for name, other in states.items() if name != server_name}
         if refusing := [name for name, other in others.items() if not accepts_replication_login(other, state)]:
-            what = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
+            defect = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
             is_refused_by_all = len(refusing) == len(others) and not servers.unlisted
             fix = _fix_for_masterauth(server_name, states) if is_refused_by_all else ""
-            yield Finding(f"masterauth of {server_name} is {what}", fixes.unless_data_is_wiped(servers, states, fix))
+            yield Finding(f"masterauth of {server_name} is {defect}", fixes.unless_data_is_wiped(servers, states, fix))
     yield from _check_replication_rights(servers, states)
 
 
@@ -140,12 +141,14 @@ def _check_replication_rights(servers: Servers, states: dict[str, ServerState]) 
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for server_name, state in states.items():
         for user in sorted({replication_user(other) for name, other in states.items() if name != server_name}):
-            if hidden := state.hidden(REPLICATION_COMMANDS):  # PSYNC or REPLCONF is renamed or disabled
+            if unavailable := state.renamed_or_disabled(
+                REPLICATION_COMMANDS
+            ):  # PSYNC or REPLCONF is renamed or disabled
                 fix = f"protect it with an ACL in place of rename-command; {fixes.RESTART_ADVICE}"
-                yield Finding(f"{server_name} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
-            elif rights := state.denied(user, REPLICATION_COMMANDS):
-                own = f"if only replicas use it, {fixes.how_to_grant(server_name, state, user, rights)}"
-                fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
+                yield Finding(f"{server_name} does not offer {' and '.join(unavailable)}", servers.if_healthy(fix))
+            elif rights := state.missing_rights(user, REPLICATION_COMMANDS):
+                grant = f"if only replicas use it, {fixes.how_to_grant(server_name, state, user, rights)}"
+                fix = "give the replicas a user of their own, as their masteruser" if user == "default" else grant
                 yield Finding(
                     f"the user {user} lacks {' '.join(rights)} on {server_name}",
                     fixes.unless_data_is_wiped(servers, states, fix),
@@ -154,11 +157,13 @@ def _check_replication_rights(servers: Servers, states: dict[str, ServerState]) 
 
 def _fix_for_masterauth(server_name: str, states: dict[str, ServerState]) -> str:
     """Return how to give a server the `masterauth` of another one that all accept; empty if there is none."""
-    for name, model in states.items():
-        if model.settings["masterauth"] and all(accepts_replication_login(other, model) for other in states.values()):
+    for name, accepted_server in states.items():
+        if accepted_server.settings["masterauth"] and all(
+            accepts_replication_login(other, accepted_server) for other in states.values()
+        ):
             settings = ["masterauth PASSWORD"]
-            if replication_user(model) != replication_user(states[server_name]):
-                settings.insert(0, f"masteruser {shlex.quote(replication_user(model))}")
+            if replication_user(accepted_server) != replication_user(states[server_name]):
+                settings.insert(0, f"masteruser {shlex.quote(replication_user(accepted_server))}")
             fix = fixes.how_to_set({server_name: states[server_name]}, *settings)
             return f"{fix}, with the masterauth of {name}"
     return ""
@@ -176,18 +181,22 @@ def _fix_for_masterauth(server_name: str, states: dict[str, ServerState]) -> str
 def _saved_settings(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
-    changed = {name: state for name, state in servers.each(read_state).items() if state.was_changed}
+    changed = {name: state for name, state in servers.each(read_state).items() if state.may_have_run_config_set}
     runs_in_pods = "selector" in servers.entry  # we read files only on hosts
     files = {} if runs_in_pods else {name: state.info["config_file"] for name, state in changed.items()}
-    asked = [server for server in servers.answers if files.get(server.name)]
-    tolerant = replace(servers, gaps=[])  # an unreadable file is only a caveat, and must not keep the rule from passing
-    saved = tolerant.each(lambda redis, server: read_saved_settings(redis, server, files[server.name]), asked)
+    with_config_file = [server for server in servers.answers if files.get(server.name)]
+    ignoring_errors = replace(
+        servers, gaps=[]
+    )  # an unreadable file is only a caveat, and must not keep the rule from passing
+    saved = ignoring_errors.each(
+        lambda redis, server: read_saved_settings(redis, server, files[server.name]), with_config_file
+    )
     for name, state in changed.items():
         if (in_file := saved.get(name)) is None:
             yield Unexamined(f"whether the changed settings of {name} were saved")
         elif unsaved := [key for key in FAILOVER_SETTING_DEFAULTS if state.settings.get(key, "") != in_file[key]]:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
-            if state.is_rewriting:
+            if state.is_rewriting_aof:
                 fix = fixes.WAIT_FOR_AOF_REWRITE.format(name)
             cannot_rejoin = state.info["role"] == "master" and "masterauth" in unsaved
             severity = Finding if cannot_rejoin else Risk
@@ -217,10 +226,10 @@ def same_settings(servers: Servers) -> Found:
         yield from differences(infos, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
-    for name in (*LIMIT_SETTINGS, "maxmemory-policy", "notify-keyspace-events"):
+    for setting in (*LIMIT_SETTINGS, "maxmemory-policy", "notify-keyspace-events"):
         yield from (
-            Finding(str(why), fixes.how_to_align_setting(servers, states, name))
-            for why in differences(settings, [name])
+            Finding(str(why), fixes.how_to_align_setting(servers, states, setting))
+            for why in differences(settings, [setting])
         )
 
 
@@ -238,13 +247,13 @@ def _modules(server: ServerState) -> str:
 )
 def users(servers: Servers) -> Found:
     states = servers.compared(read_state)
-    logins = {name: state.users for name, state in states.items()}  # by server, each user's password hashes
-    for user in sorted(set().union(*logins.values())):
-        masters = [server.name for server in servers.leaders if user in logins.get(server.name, ())]
+    hashes_by_server = {name: state.password_hashes for name, state in states.items()}
+    for user in sorted(set().union(*hashes_by_server.values())):
+        masters = [server.name for server in servers.leaders if user in hashes_by_server.get(server.name, ())]
         fix = _fix_for_missing_login(user, masters[0], states) if masters and servers.is_healthy else ""
-        if lacking := [name for name in logins if user not in logins[name]]:
+        if lacking := [name for name in hashes_by_server if user not in hashes_by_server[name]]:
             yield Finding(f"the user {user} is missing on {', '.join(lacking)}", fix)
-        elif len({passwords[user] for passwords in logins.values()}) > 1:
+        elif len({passwords[user] for passwords in hashes_by_server.values()}) > 1:
             yield Finding(f"the passwords of the user {user} differ between the servers", fix)
         elif len({frozenset(state.acl[user]) - _IRRELEVANT_ACL_WORDS for state in states.values()}) > 1:
             yield f"the rights of the user {user} differ between the servers"
@@ -256,14 +265,14 @@ _IRRELEVANT_ACL_WORDS = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sa
 
 def _fix_for_missing_login(user: str, master: str, states: dict[str, ServerState]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
-    passwords = {name: value.users.get(user, frozenset()) for name, value in states.items()}
+    passwords = {name: value.password_hashes.get(user, frozenset()) for name, value in states.items()}
     lacking = [name for name, hashes in passwords.items() if hashes < passwords[master]]  # a proper subset
     has_further_rules = any({*states[name].acl.get(user, ())} - {*states[master].acl[user]} for name in lacking)
     if has_further_rules or not lacking or any("nopass" in hashes for hashes in passwords.values()):
         return ""
-    if disabled := [one for one in lacking if states[one].has_disabled(user)]:
+    if disabled := [one for one in lacking if states[one].is_user_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"
-    if busy := [one for one in lacking if states[one].is_rewriting]:
+    if busy := [one for one in lacking if states[one].is_rewriting_aof]:
         return fixes.WAIT_FOR_AOF_REWRITE.format(", ".join(busy))
     return (
         f"unless you are withdrawing that login, on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` "
@@ -284,7 +293,7 @@ def saving(servers: Servers) -> Found:
         if not state.info.keys() & SAVE_STATUS_FIELDS:
             raise NotChecked("INFO does not tell whether saving works")
         yield from (
-            f"{name} of {server_name} is {state.info[name]}"
-            for name in SAVE_STATUS_FIELDS
-            if state.info.get(name, "ok") != "ok"
+            f"{setting} of {server_name} is {state.info[setting]}"
+            for setting in SAVE_STATUS_FIELDS
+            if state.info.get(setting, "ok") != "ok"
         )

@@ -27,8 +27,8 @@ from chaosblink.instances import Instance, instance_at
 from chaosblink.platforms.file.place_keys import MACHINES
 from chaosblink.platforms.file.platform_file import parse_seconds
 from chaosblink.products.redis.failover import is_reached
-from chaosblink.products.redis.readings import SentinelView, read_views
 from chaosblink.products.redis.replies import quorum_down_after_ms
+from chaosblink.products.redis.sentinel_readings import SentinelView, read_views
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _SAFE_TIMEOUT_MS = 5000
@@ -71,12 +71,12 @@ def _votes_it_would_get(view: SentinelView, views: Views) -> int:
 def _abstains(voter: SentinelView, candidate: SentinelView) -> bool:
     """Return whether a Sentinel gives no vote: it does not watch the master, is in TILT, or refuses the request."""
     refuses = voter is not candidate and bool(_refused_users(voter))
-    return not voter.master or bool(voter.own["sentinel_tilt"]) or refuses
+    return not voter.master or bool(voter.own_info["sentinel_tilt"]) or refuses
 
 
 def _refused_users(view: SentinelView) -> tuple[str, ...]:
     """Return the users of its peers that may not ask a Sentinel for its vote, as far as we know."""
-    return () if isinstance(view.deaf_to, NotChecked) else view.deaf_to
+    return () if isinstance(view.users_denied_a_vote, NotChecked) else view.users_denied_a_vote
 
 
 @rule(
@@ -90,7 +90,9 @@ def _refused_users(view: SentinelView) -> tuple[str, ...]:
 )
 def quorum(servers: Servers) -> Found:
     for master, views in views_by_master(servers):
-        servers.gaps += [view.deaf_to for view in views.values() if isinstance(view.deaf_to, NotChecked)]
+        servers.gaps += [
+            view.users_denied_a_vote for view in views.values() if isinstance(view.users_denied_a_vote, NotChecked)
+        ]
         reasons = [_why_it_cannot_lead(servers, master, sentinel, views) for sentinel in views]
         obstacles = [reason for reason in reasons if reason]
         if len(obstacles) == len(views):
@@ -110,14 +112,14 @@ def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Vie
     if not is_reached(view.master):
         fix = "check the master, its auth-pass and the network"
         return Finding(f"{sentinel} cannot reach the master {master}", fix)
-    if view.no_quorum:  # its own answer to SENTINEL CKQUORUM
-        return Finding(view.no_quorum, _how_to_regain_quorum(servers, master, view, views))
+    if view.why_no_quorum:
+        return Finding(view.why_no_quorum, _how_to_regain_quorum(servers, master, view, views))
 
     # CKQUORUM counts every Sentinel that answers, also those that would abstain.
     votes, needed = _votes_it_would_get(view, views), _votes_needed(view)
     if votes >= needed:
         return None
-    if view.own["sentinel_tilt"]:
+    if view.own_info["sentinel_tilt"]:
         fix = "it ends 30 s after the last stall or jump of the clock; ask again"
         return Finding(f"{sentinel} is in TILT mode", fix)
     if users := sorted({user for voter in views.values() for user in _refused_users(voter)}):
@@ -129,25 +131,25 @@ def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Vie
 def _how_to_regain_quorum(servers: Servers, master: str, view: SentinelView, views: Views) -> str:
     """Return the next step for a Sentinel without a quorum; empty if no command is both safe and enough."""
     # After a reset, a Sentinel learns of the replicas only from a live master, so every server must be in service.
-    stores = [store for view in views.values() for store in (view.master, *view.replicas)]
-    if not servers.is_healthy or servers.gaps or not all(store and is_reached(store) for store in stores):
+    entries = [entry for view in views.values() for entry in (view.master, *view.replicas)]
+    if not servers.is_healthy or servers.gaps or not all(entry and is_reached(entry) for entry in entries):
         return "first bring every server and Sentinel into service, then ask again"
-    if not all(store["flags"] == "master" or store.get("master-link-status") == "ok" for store in stores):
+    if not all(entry["flags"] == "master" or entry.get("master-link-status") == "ok" for entry in entries):
         return "first let every replica follow the master, then ask again"
 
     votes = _votes_it_would_get(view, views)
-    name = shlex.quote(master)
+    quoted_master = shlex.quote(master)
     sentinels = ", ".join(views)
     if votes < len(views) + servers.unlisted:  # a live Sentinel gives no vote, which no command here changes
         return ""
     if votes >= max(2, _majority(view)):  # only the quorum is too high
-        return f"on {sentinels}, run `SENTINEL SET {name} quorum {_majority(view)}`, which is saved"
+        return f"on {sentinels}, run `SENTINEL SET {quoted_master} quorum {_majority(view)}`, which is saved"
     if votes < int(view.master["quorum"]):  # forgetting the dead Sentinels would not be enough
         return ""
     return (
         f"start the {_sentinels_seen(view) - votes} missing Sentinels; "
         "if they are gone for good, and only while the master is up, "
-        f"run `SENTINEL RESET {name}` on {sentinels}, 30 s apart"
+        f"run `SENTINEL RESET {quoted_master}` on {sentinels}, 30 s apart"
     )
 
 
@@ -162,7 +164,7 @@ def _how_to_regain_quorum(servers: Servers, master: str, view: SentinelView, vie
 )
 def placement(servers: Servers) -> Found:
     in_pods = "selector" in servers.entry
-    stores = servers.component.neighbour("redis").instances()
+    redis_servers = servers.component.neighbour("redis").instances()
     if MACHINES not in servers.entry and not in_pods:
         raise NotApplicable
     for _, views in views_by_master(servers):
@@ -170,26 +172,27 @@ def placement(servers: Servers) -> Found:
         for view in views.values():
             if not view.master:
                 continue
-            master = instance_at(stores, view.master["ip"], int(view.master["port"]))
+            master = instance_at(redis_servers, view.master["ip"], int(view.master["port"]))
             votes, needed = _votes_it_would_get(view, views), _votes_needed(view)
             if votes < needed:
                 continue  # `quorum` reports that
-            for store in stores:
-                left = votes - sum(_dies_with(sentinel, store, in_pods) for sentinel in sentinels)
-                if left < needed:
-                    why = f"{needed} Sentinels must agree, but {store.name if in_pods else store.node} leaves {left}"
-                    may_lead_now = master is None or master == store
+            for redis_server in redis_servers:
+                votes_left = votes - sum(_dies_with(sentinel, redis_server, in_pods) for sentinel in sentinels)
+                if votes_left < needed:
+                    failing = redis_server.name if in_pods else redis_server.node
+                    why = f"{needed} Sentinels must agree, but {failing} leaves {votes_left}"
+                    may_lead_now = master is None or master == redis_server
                     yield Finding(why) if may_lead_now else Risk(why)
     if in_pods:
         yield Unexamined("whether the Sentinels keep their quorum without a whole node")
 
 
-def _dies_with(sentinel: Instance, store: Instance, in_pods: bool) -> bool:
+def _dies_with(sentinel: Instance, redis_server: Instance, in_pods: bool) -> bool:
     """Return whether a Sentinel shares a Redis server's pod or machine. A tunnel's address names no machine."""
     if in_pods:
-        return sentinel.name == store.name
-    is_tunnel = store.address.startswith("127.") or store.address == "::1"
-    return sentinel.node == store.node or (sentinel.address == store.address and not is_tunnel)
+        return sentinel.name == redis_server.name
+    is_tunnel = redis_server.address.startswith("127.") or redis_server.address == "::1"
+    return sentinel.node == redis_server.node or (sentinel.address == redis_server.address and not is_tunnel)
 
 
 @rule(
@@ -217,8 +220,8 @@ def timeout(servers: Servers) -> Found:
 def _how_to_notice_sooner(servers: Servers, master: str, views: Views, limit_s: float) -> str:
     """Return a command that sets the timeout to half of the limit; empty if that could cause a failover now."""
     timeout_ms = 500 * limit_s  # half of the limit, in milliseconds
-    seen = [view.master for view in views.values()]
-    is_up = all(is_reached(each) and each["flags"] == each["role-reported"] == "master" for each in seen)
+    master_entries = [view.master for view in views.values()]
+    is_up = all(is_reached(each) and each["flags"] == each["role-reported"] == "master" for each in master_entries)
     if timeout_ms < _SAFE_TIMEOUT_MS or not is_up or servers.gaps:
         return ""
     return (

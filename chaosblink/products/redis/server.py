@@ -10,7 +10,6 @@ from the user's platform file. An application's account is enough. With an admin
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -33,6 +32,7 @@ from chaosblink.products.redis.replies import (
     sentinel_entries,
     why_sentinel_disagrees,
 )
+from chaosblink.products.redis.size import size_of_master
 from chaosblink.products.redis.waits import sentinel_waits
 from chaosblink.recording.readiness import Size
 
@@ -61,10 +61,6 @@ class Commands(Question):
         return CommandLink(self.commands, self.otherwise, self.needs, instance, known)
 
 
-_REMOVAL_COUNTERS = re.compile(r"(?m)^cmdstat_(?:del|getdel|unlink|\w*pop\w*):calls=(\d+)")
-"""Counts the commands that can remove a key. A queue is expected to consume up to ten times as many in a round."""
-_LONG_TTL_MS = 2 * 3600 * 1000
-"""Keys with a longer average time to live are expected to outlast a round."""
 ROLES = {"master": "master", "slave": "replica"}
 INFO_REPLICATION = ("INFO", "replication")
 """It tells the same as ROLE, which Redis Cloud and Redis Enterprise lack."""
@@ -117,6 +113,7 @@ class Redis(_RedisOrSentinel):
     rejoin_ms: float | None = None
     """How long min-replicas-to-write makes a new master wait, usually for the old one's return; None if unknown."""
     _waits_for = "rejoin of the old master"
+    """The formula's words for `rejoin_ms`. A platform that knows that time overrides both."""
 
     @classmethod
     def signs(cls) -> Signs:
@@ -135,16 +132,13 @@ class Redis(_RedisOrSentinel):
     @classmethod
     def asks(cls, known: Known) -> Question:
         """Ask a managed service only with INFO."""
-        return (
-            Commands((INFO_REPLICATION,))
-            if known.services.get(cls.name, Service()).has(MANAGED_ENDPOINT)
-            else cls.question
-        )
+        is_managed_service = known.services.get(cls.name, Service()).has(MANAGED_ENDPOINT)
+        return Commands((INFO_REPLICATION,)) if is_managed_service else cls.question
 
     @classmethod
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:
         """Return the role, master or replica, and the master that the server follows."""
-        role = as_role_reply(reply[0])  # a replica's is: slave, its master's host and port, the link's state
+        role = as_role_reply(reply[0])  # [master, ...], or [slave, its master's host, port, state of the link, ...]
         leader = instance.name if role[0] == "master" else known.name_of(cls.name, str(role[1]), int(role[2]))
         attached = role[0] == "master" or "connected" in role[3:]
         return Answer(ROLES[role[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
@@ -164,30 +158,27 @@ class Redis(_RedisOrSentinel):
     def size_if_leading(self, instance: Instance) -> Size | None:
         """Return a master's memory and keys, and how many keys may vanish without any loss by a fault."""
         [text] = self.ask(instance, Commands((("INFO", "all"),), otherwise=(("INFO",),)))
-        if (info := info_fields(text))["role"] != "master":
-            return None
-        databases = re.findall(r"(?m)^db\d+:keys=(\d+),expires=(\d+)(?:,avg_ttl=(\d+))?", text)
-        expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LONG_TTL_MS)
-        total = sum(int(keys) for keys, _, _ in databases)
-        turnover = sum(int(expires) for _, expires, _ in databases) + 10 * sum(
-            map(int, _REMOVAL_COUNTERS.findall(text))
-        )
-        is_cache = int(info.get("maxmemory", 0)) and info.get("maxmemory_policy", "").startswith("allkeys")
-        return Size(int(info["used_memory"]), total, expiring, turnover=total if is_cache else min(turnover, total))
+        return size_of_master(text)
 
     @property
     def has_administrator(self) -> bool:
         """Whether the accounts of Redis and its Sentinels may run any command."""
         return self.service.states("administrator")
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
+    def replication(self, replicas_by_master: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """With an administrator: each master has all its replicas online, and the Sentinels agree on it."""
         if not self.has_administrator:
-            return super().replication(led)
-        if troubles := [why for master, replicas in led.items() if (why := self._incomplete(master, replicas))]:
+            return super().replication(replicas_by_master)
+        if troubles := [
+            why
+            for master, replicas in replicas_by_master.items()
+            if (why := self._why_set_is_incomplete(master, replicas))
+        ]:
             return RedundancyFindings(troubles)
-        agreed = self.neighbour("sentinel").agreement({master.ordinal + 1: [master] for master in led})
-        return RedundancyFindings(agreed.troubles, f"{len(led)} sets complete; {agreed.summary}")
+        agreement = self.neighbour("sentinel").agreement(
+            {master.ordinal + 1: [master] for master in replicas_by_master}
+        )
+        return RedundancyFindings(agreement.troubles, f"{len(replicas_by_master)} sets complete; {agreement.summary}")
 
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """Return a client without retries, for one server or for the master of set 1."""
@@ -206,31 +197,31 @@ class Redis(_RedisOrSentinel):
         if not self.has_administrator:
             return super().bound()
         sentinel = self.neighbour("sentinel")
-        masters = {instance.name: sentinel.masters(instance) for instance in sentinel.instances()}
-        silent = [name for name, answer in masters.items() if not answer]
-        if silent or not masters:
+        watched_by_sentinel = {instance.name: sentinel.masters(instance) for instance in sentinel.instances()}
+        silent = [name for name, answer in watched_by_sentinel.items() if not answer]
+        if silent or not watched_by_sentinel:
             who = ", ".join(silent) or "a Sentinel"
             raise PlatformError(f"{who} did not report the sets it watches: the outage bound is unknown")
-        views = [master for answer in masters.values() for master in answer.values()]
-        down_after = max(
+        views = [master for answer in watched_by_sentinel.values() for master in answer.values()]
+        down_after_ms = max(
             quorum_down_after_ms([view for view in views if view["name"] == master["name"]]) for master in views
         )
         lost_election_ms = 2 * max(float(master["failover-timeout"]) for master in views)
-        replicas = max(map(self._min_replicas, self.instances()))
-        replicas_after_failover = min(len(self.members(number)) for number in self.sets()) - 2
-        needs_old_master = replicas > max(replicas_after_failover, 0)
-        rejoin = self.rejoin_ms if needs_old_master else 0.0
-        if rejoin is None:
+        min_replicas = max(map(self._min_replicas_to_write, self.instances()))
+        replicas_after_failover = min(len(self.members(number)) for number in self.sets()) - 2  # both masters
+        needs_old_master = min_replicas > max(replicas_after_failover, 0)
+        rejoin_ms = self.rejoin_ms if needs_old_master else 0.0
+        if rejoin_ms is None:
             raise PlatformError("min-replicas-to-write waits for the old master's return: the outage bound is unknown")
         return Bound(
-            down_after + FAILOVER_TICKS * TICK_MS + INFO_PERIOD_MS + rejoin,
+            down_after_ms + FAILOVER_TICKS * TICK_MS + INFO_PERIOD_MS + rejoin_ms,
             f"down-after + 5 timer ticks + INFO period + (with min-replicas-to-write) {self._waits_for}",
             {
-                "down_after_ms": down_after,
+                "down_after_ms": down_after_ms,
                 "tick_ms": TICK_MS,
                 "info_ms": INFO_PERIOD_MS,
-                "min_replicas_to_write": replicas,
-                "rejoin_ms": rejoin,
+                "min_replicas_to_write": min_replicas,
+                "rejoin_ms": rejoin_ms,
                 "a_lost_election_adds_ms": lost_election_ms,
             },
         )
@@ -241,8 +232,8 @@ class Redis(_RedisOrSentinel):
         views = [sentinel.masters(instance) for instance in sentinel.instances()]
         if not views or any(each.keys() != views[0].keys() for each in views):
             return []
-        waited = {quorum_down_after_ms([each[name] for each in views]) for name in views[0]}
-        return sentinel_waits(waited.pop(), INFO_PERIOD_MS) if len(waited) == 1 else []
+        timeouts_ms = {quorum_down_after_ms([each[name] for each in views]) for name in views[0]}
+        return sentinel_waits(timeouts_ms.pop(), INFO_PERIOD_MS) if len(timeouts_ms) == 1 else []
 
     def sets(self) -> list[int]:
         """Numbers of the sets, counted from 1."""
@@ -254,9 +245,12 @@ class Redis(_RedisOrSentinel):
 
     def masters(self) -> dict[int, list[Instance]]:
         """Return the servers that report being master, by set; a healthy set has one."""
-        return {n: [i for i in self.members(n) if self.role(i) == "master"] for n in self.sets()}
+        return {
+            number: [server for server in self.members(number) if self.role(server) == "master"]
+            for number in self.sets()
+        }
 
-    def _incomplete(self, master: Instance, replicas: list[Instance]) -> str:
+    def _why_set_is_incomplete(self, master: Instance, replicas: list[Instance]) -> str:
         """Return what a set lacks; empty when it is complete."""
         if not replicas:
             return f"set {master.ordinal + 1}: {master.name} has no replica, so it cannot fail over"
@@ -266,7 +260,7 @@ class Redis(_RedisOrSentinel):
             return f"set {master.ordinal + 1}: {online} of {len(replicas)} replicas are online at {master.name}"
         return ""
 
-    def _min_replicas(self, instance: Instance) -> int:
+    def _min_replicas_to_write(self, instance: Instance) -> int:
         try:
             with self.client(instance) as client:
                 answer: Any = client.config_get("min-replicas-to-write")
@@ -322,8 +316,10 @@ class Sentinel(_RedisOrSentinel):
     def asks(cls, known: Known) -> Commands:
         """Return the commands that ask for each set's master."""
         sets = sorted({instance.ordinal + 1 for instance in known.instances("redis")})
-        named = known.services.get(cls.name, Service()).value("master")
-        return Commands(tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", named or f"set-{n}") for n in sets), needs=())
+        configured_name = known.services.get(cls.name, Service()).value("master")
+        return Commands(
+            tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", configured_name or f"set-{n}") for n in sets), needs=()
+        )
 
     @classmethod
     def read(cls, reply: list[Any], _instance: Instance, known: Known) -> Answer:
@@ -341,8 +337,12 @@ class Sentinel(_RedisOrSentinel):
 
     def examine(self) -> RedundancyFindings:
         """With an administrator, they must also agree."""
-        found = super().examine()
-        return self.agreement(self._redis.masters()) if self._redis.has_administrator and not found.troubles else found
+        findings = super().examine()
+        return (
+            self.agreement(self._redis.masters())
+            if self._redis.has_administrator and not findings.troubles
+            else findings
+        )
 
     def obstacles(self, instance: Instance) -> list[str]:
         """Ask whether enough Sentinels are left for a failover."""
@@ -353,17 +353,17 @@ class Sentinel(_RedisOrSentinel):
                 refusal for *_, master in self.asks(self.known).commands if (refusal := why_no_quorum(client, master))
             ]
 
-    def agreement(self, real: dict[int, list[Instance]]) -> RedundancyFindings:
+    def agreement(self, masters_by_set: dict[int, list[Instance]]) -> RedundancyFindings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
-        everyone = self.instances()
+        sentinels = self.instances()
         troubles = []
-        for instance in everyone:
-            seen = self.masters(instance)
-            for number, masters in real.items():
-                name = self.service.value("master") or f"set-{number}"
-                if why := why_sentinel_disagrees(seen.get(name), masters, len(everyone) - 1):
+        for instance in sentinels:
+            watched = self.masters(instance)
+            for set_number, masters in masters_by_set.items():
+                name = self.service.value("master") or f"set-{set_number}"
+                if why := why_sentinel_disagrees(watched.get(name), masters, len(sentinels) - 1):
                     troubles.append(f"{instance.name}, {name}: {why}")
-        return RedundancyFindings(troubles, f"{len(everyone)} Sentinels agree")
+        return RedundancyFindings(troubles, f"{len(sentinels)} Sentinels agree")
 
     @property
     def _redis(self) -> Redis:
@@ -383,8 +383,8 @@ class Sentinel(_RedisOrSentinel):
         try:
             with self.client(instance) as client:
                 watched = sentinel_entries(client, "SENTINEL MASTERS")
-                named = self.service.value("master")
-                masters = {master["name"]: master for master in watched if named in ("", master["name"])}
+                configured_name = self.service.value("master")
+                masters = {master["name"]: master for master in watched if configured_name in ("", master["name"])}
                 for name, master in masters.items():
                     replicas = sentinel_entries(client, "SENTINEL REPLICAS", name)
                     master["without-data"] = " ".join(r["ip"] for r in replicas if r.get("slave-priority") == "0")

@@ -148,9 +148,9 @@ def _effect_if_doubtful(name: str, value: str, server: ServerState) -> str | Non
 
 def _buffers_are_large_enough(limits: str, server: ServerState) -> bool:
     """Return whether each limit in `client-output-buffer-limit` is off, or holds what may wait in that buffer."""
-    data = min(_REPLICA_BUFFER_BYTES, server.info["used_memory_dataset"])
-    for kind, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):  # the class, its hard and its soft limit
-        needed = max(data, _REPLY_BYTES) if kind in ("slave", "replica") else _REPLY_BYTES
+    replica_backlog_bytes = min(_REPLICA_BUFFER_BYTES, server.info["used_memory_dataset"])
+    for client_class, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):  # the class, its hard and its soft limit
+        needed = max(replica_backlog_bytes, _REPLY_BYTES) if client_class in ("slave", "replica") else _REPLY_BYTES
         if any(0 < int(size) < needed for size in sizes):
             return False
     return True

@@ -3,11 +3,9 @@
 During a fault, each of our writers appends unique ids to a list of its own. Afterwards, the engine takes the master's
 `position`, lets each replica `wait` for it, and compares each server's `ids` with the acknowledged ones.
 
-- A *path* is one writer, named like `redis-1/fresh`. A *patient* one waits for any answer instead of timing out.
-- A *set* is one master with its replicas. The *edge* is a proxy that leads to the master.
-- `_route` has the addresses and accounts. If it is `managed`, we reach only a provider's address, without Sentinels.
-- `spec.states` tells whether the platform declares a fact, such as that our account is an administrator.
-- The *stock clients* at the end of the file use redis-py with its defaults, as an application does.
+A *path* is one writer, named like `redis-1/fresh`; a *patient* one waits for any answer instead of timing out. A *stock
+client* is redis-py with its defaults. The *edge* is a proxy that leads to the master, or the address of a managed
+Redis.
 """
 
 from __future__ import annotations
@@ -16,14 +14,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path as Folder
-from typing import Any
 
 import redis
-from redis.sentinel import Sentinel
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
-from chaosblink.clients.stores.store import Acknowledged, Concern, RunRequirements, Settings, Store, Write, stock_id
+from chaosblink.clients.stores.store import Concern, RunRequirements, Settings, Store, Write
 from chaosblink.history import (
     EDGE_REDIS,
     PATIENT_CONFIRMED,
@@ -34,14 +30,18 @@ from chaosblink.history import (
     read_operations,
     store_of,
 )
-from chaosblink.instances import Instance, PlatformError, Service, authority, reachable_address, split_hosts
-from chaosblink.products.redis import certificates
+from chaosblink.instances import Instance, PlatformError, authority, reachable_address, split_hosts
 from chaosblink.products.redis import check as redis_check
-from chaosblink.products.redis.description import TIMEOUTS
+from chaosblink.products.redis import evictions
+from chaosblink.products.redis.applications import (
+    redis_client,
+    sentinel_client,
+)
+from chaosblink.products.redis.reader import RedisReadPath
 from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connect
-from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, list_key
+from chaosblink.products.redis.writer import PatientRedis, RedisPath, list_key
 from chaosblink.recording.files import HISTORY, STOCK_WRITES
 from chaosblink.waiting import until
 
@@ -84,8 +84,8 @@ class Redis(Store):
         if self._is_administrator:
             return True
         for server in self.servers:
-            with suppress(redis.RedisError), self._connect(server) as link:  # a replica refuses it in any case
-                link.wait(0, 1)
+            with suppress(redis.RedisError), self._connect(server) as connection:  # a replica refuses it in any case
+                connection.wait(num_replicas=0, timeout=1)
                 return len(self.servers) > 1
         return False
 
@@ -120,55 +120,59 @@ class Redis(Store):
         return bool(self._route.edge_address) and self.name == store_of(EDGE_REDIS)
 
     def position(self, leader: Instance) -> int:
-        """Return its offset. A managed service may tell none, and has no replica to wait for."""
-        return 0 if self._route.managed else int(self._replication(leader)["master_repl_offset"])
+        """Return the length of the master's replication stream. A managed service has no replica to wait for."""
+        return 0 if self._route.managed else int(self._replication_info(leader)["master_repl_offset"])
 
     def wait(self, follower: Instance, position: int) -> None:
         """Wait until it has received this offset."""
 
         def received() -> bool:
-            info = self._replication(follower)
+            info = self._replication_info(follower)
             return info["master_link_status"] == "up" and int(info["slave_repl_offset"]) >= position
 
         until(received, self.spec.final_read_deadline_s, f"offset {position}", 0.2)
 
     def ids(self, instance: Instance) -> list[str]:
-        with self._connect(instance) as link:
-            found: list[list[str]] = [link.lrange(name, 0, -1) for name in self._keys]
-            found.append(link.lrange(list_key(self.run, "applications"), 0, -1))
-        return [identity for ids in found for identity in ids]
+        """Return the ids in all of this run's lists on one server."""
+        with self._connect(instance) as connection:
+            lists: list[list[str]] = [connection.lrange(name, 0, -1) for name in self._keys]
+            lists.append(connection.lrange(list_key(self.run, "applications"), 0, -1))
+        return [written_id for ids in lists for written_id in ids]
 
-    def _replication(self, instance: Instance) -> redis_check.Fields:
-        with self._connect(instance) as link:
-            return dict(link.info("replication"))
+    def _replication_info(self, instance: Instance) -> redis_check.Fields:
+        with self._connect(instance) as connection:
+            return dict(connection.info("replication"))
 
     def version(self, instance: Instance) -> str:
-        with self._connect(instance) as link:
-            info = link.info("server")
+        with self._connect(instance) as connection:
+            info = connection.info("server")
         return f"Valkey {info['valkey_version']}" if "valkey_version" in info else str(info["redis_version"])
 
     def settings(self, leader: Instance) -> Settings:
         """Return the settings that decide how long a failover takes and what it loses, for the report."""
-        found = {}
+        values = {}
         if sentinels := self.spec.instances_of("sentinel"):
             watched = self._master_entry(sentinels[0])
-            found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
-        found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
-        return {"replication": "asynchronous"} | found
+            values = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
+        values |= {name: self._config_value(leader, name) for name in ("min-replicas-to-write", "appendonly")}
+        return {"replication": "asynchronous"} | values
 
     def aliases(self) -> list[Instance]:
         """Return each server again under any other address by which a Sentinel names it, such as a Service's."""
         if not self._route.master:  # several sets, whose Sentinels know the servers' own names
             return []
         servers = self.servers
-        with self._sentinel(self.spec.instances_of("sentinel")[0]) as link:
-            named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
+        with self._connect_to_sentinel(self.spec.instances_of("sentinel")[0]) as connection:
+            entries = [
+                connection.sentinel_masters()[self._route.master],
+                *connection.sentinel_slaves(self._route.master),
+            ]
         aliases = []
-        for other in (each for each in named if not any(server.is_at(each["ip"]) for server in servers)):
+        for entry in (each for each in entries if not any(server.is_at(each["ip"]) for server in servers)):
             with suppress(redis.RedisError):  # Sentinels remember replicas that are long gone
-                run_id = self._run_id(replace(servers[0], address=other["ip"], port=int(other["port"])))
+                run_id = self._run_id(replace(servers[0], address=entry["ip"], port=int(entry["port"])))
                 aliases += [
-                    replace(server, address=other["ip"], port=int(other["port"]))
+                    replace(server, address=entry["ip"], port=int(entry["port"]))
                     for server in servers
                     if self._run_id(server) == run_id
                 ]
@@ -176,22 +180,22 @@ class Redis(Store):
 
     def unlisted_leader(self) -> Instance | None:
         """Return the master that clients now reach, if the user's platform file does not list it."""
-        if not (leader := self._reached_by_clients()):
+        if not (leader := self._server_that_clients_reach()):
             return None
         run_id = self._run_id(leader)
         for listed in self.servers:
             with suppress(redis.RedisError):
                 if leader.name == authority(listed.address, listed.port) or self._run_id(listed) == run_id:
                     return None
-        is_master = self._replication(leader)["role"] == "master"
+        is_master = self._replication_info(leader)["role"] == "master"
         return leader if is_master and self._run_id(leader) == run_id else None  # it may have changed meanwhile
 
-    def _reached_by_clients(self) -> Instance | None:
+    def _server_that_clients_reach(self) -> Instance | None:
         """Return the server behind the proxy, or else the one that a Sentinel names. Its name is its own address."""
         if self._route.is_proxied:
             proxy = _server_at(*split_hosts(self._route.edge_address, self._route.edge_port)[0])
-            with self._connect(proxy) as link:
-                return replace(proxy, name=str(link.client_info()["laddr"]))
+            with self._connect(proxy) as connection:
+                return replace(proxy, name=str(connection.client_info()["laddr"]))
         for sentinel in self.spec.instances_of("sentinel"):
             with suppress(PlatformError):
                 watched = self._master_entry(sentinel)
@@ -202,12 +206,12 @@ class Redis(Store):
     def concerns(self, leader: Instance, demand: RunRequirements) -> Iterator[Concern]:  # noqa: ARG002
         """Yield what speaks against a run on these servers."""
         for server in self.servers:
-            with self._connect(server) as link:
-                info = link.info()
+            with self._connect(server) as connection:
+                info = connection.info()
                 yield from redis_check.concerns_from_info(server.name, info)
                 if self._route.managed:
                     yield from redis_check.warn_of_hidden_limits(info)
-                yield from redis_check.try_writer_commands(server.name, link, list_key(self.run, "applications"))
+                yield from redis_check.try_writer_commands(server.name, connection, list_key(self.run, "applications"))
         for sentinel in self.spec.instances_of("sentinel"):
             self._master_entry(sentinel)  # it raises for a wrong account or name
 
@@ -216,8 +220,8 @@ class Redis(Store):
         if self.spec.states("redis", "never_evicts"):
             return
         for server in self.servers:
-            with suppress(redis.RedisError), self._connect(server) as link:
-                redis_check.record_evictions(Folder(self.spec.folder), link.info())
+            with suppress(redis.RedisError), self._connect(server) as connection:
+                evictions.record_evictions(Folder(self.spec.folder), connection.info())
 
     def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
         """Return the acknowledged ids that are not `held` because Redis evicted them, and the evidence."""
@@ -225,152 +229,90 @@ class Redis(Store):
             return [], ""
         self.watch_policy()
         folder = Folder(self.spec.folder)
-        every = read_operations(folder / HISTORY) + read_operations(folder / STOCK_WRITES)
-        written = [op for op in every if store_of(op.path) == self.name]
-        return redis_check.find_evicted_writes(folder, written, set(held))
+        operations = read_operations(folder / HISTORY) + read_operations(folder / STOCK_WRITES)
+        written = [op for op in operations if store_of(op.path) == self.name]
+        return evictions.find_evicted_writes(folder, written, set(held))
 
     def _master_entry(self, sentinel: Instance) -> redis_check.Fields:
         """Return a Sentinel's entry for the master."""
         try:
-            with self._sentinel(sentinel) as link:
-                masters = link.sentinel_masters()
+            with self._connect_to_sentinel(sentinel) as connection:
+                masters = connection.sentinel_masters()
         except redis.RedisError as error:
             raise PlatformError(f"{sentinel.name}: {error} (see the entry sentinel and its Secret)") from None
         if (name := self._route.master) not in masters:
             raise PlatformError(f"the Sentinels know no {name}: set sentinel.master to {' or '.join(masters)}")
         return dict(masters[name])
 
-    def _setting(self, instance: Instance, name: str) -> str:
-        with self._connect(instance) as link, suppress(redis.ResponseError, KeyError):  # charts often disable CONFIG
-            return str(link.config_get(name)[name])
+    def _config_value(self, instance: Instance, name: str) -> str:
+        with (
+            self._connect(instance) as connection,
+            suppress(redis.ResponseError, KeyError),
+        ):  # charts often disable CONFIG
+            return str(connection.config_get(name)[name])
         return "not readable"
 
     def check(self, leader: Instance) -> None:
         """Ask every Sentinel for the master, and write to the address that it names."""
-        leading = self._run_id(leader)
+        master_run_id = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self.spec.instances_of("sentinel"):
             watched = self._master_entry(sentinel)
             address, port = reachable_address(self.servers, watched["ip"], int(watched["port"]))
             named = replace(leader, address=address, port=port)
-            if self._run_id(named) != leading:
+            if self._run_id(named) != master_run_id:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")
         if self._route.is_proxied:
             for host, port in split_hosts(self._route.edge_address, self._route.edge_port):
-                self._check_proxy(replace(leader, address=host, port=port), leading)
+                self._check_proxy(replace(leader, address=host, port=port), master_run_id)
         try:
-            with self._connect(leader) as link:
-                link.rpush(list_key(self.run, "applications"), "check")
-                link.lrange(list_key(self.run, "applications"), 0, -1)
+            with self._connect(leader) as connection:
+                connection.rpush(list_key(self.run, "applications"), "check")
+                connection.lrange(list_key(self.run, "applications"), 0, -1)
         finally:
             self.clean(leader)
 
-    def _check_proxy(self, proxy: Instance, leading: str) -> None:
-        """Raise PlatformError unless a proxy always leads to the server with the run id `leading`."""
+    def _check_proxy(self, proxy: Instance, master_run_id: str) -> None:
+        """Raise PlatformError unless a proxy always leads to the server with the run id `master_run_id`."""
         where = f"redis.service: {proxy.address}:{proxy.port}"
         try:
-            with self._connect(proxy) as link:
-                link.client_info()  # only to see that it is allowed
-            if any(self._run_id(proxy) != leading for _ in self.servers):  # it may take the servers in turn
+            with self._connect(proxy) as connection:
+                connection.client_info()  # only to see that it is allowed
+            if any(self._run_id(proxy) != master_run_id for _ in self.servers):  # it may take the servers in turn
                 raise PlatformError(f"{where} does not always lead to the master {proxy.name}; name the one for writes")
         except redis.ResponseError:
             why = "which tell the server behind it (Redis 6.2 or later); allow them, or leave out `service`"
             raise PlatformError(f"{where} refuses INFO or CLIENT INFO, {why}") from None
 
     def clean(self, leader: Instance) -> None:
-        with self._connect(leader) as link:
-            link.delete(list_key(self.run, "applications"), *self._keys)
+        with self._connect(leader) as connection:
+            connection.delete(list_key(self.run, "applications"), *self._keys)
 
     @property
     def _route(self) -> RedisRoute:
         return RedisRoute.of(self.spec)
 
     def _run_id(self, instance: Instance) -> str:
-        with self._connect(instance) as link:
-            return str(link.info("server")["run_id"])
+        with self._connect(instance) as connection:
+            return str(connection.info("server")["run_id"])
 
     def _connect(self, instance: Instance) -> redis.Redis:
         route = self._route
-        own = {"db": route.db, "protocol": 2} if route.managed else {}  # some providers have no HELLO
+        for_provider = {"db": route.db, "protocol": 2} if route.managed else {}  # some providers have no HELLO
         return connect(
-            instance.address, instance.port, read_secret_file(route.password_file) or None, route.username, **own
+            instance.address,
+            instance.port,
+            read_secret_file(route.password_file) or None,
+            route.username,
+            **for_provider,
         )
 
-    def _sentinel(self, instance: Instance) -> redis.Redis:
+    def _connect_to_sentinel(self, instance: Instance) -> redis.Redis:
         password = read_secret_file(self._route.sentinel_password_file) or None
         return connect(instance.address, instance.port, password, self._route.sentinel_username)
 
 
 def _server_at(address: str, port: int, name: str = "") -> Instance:
     """Return a server of which we know only the address."""
-    return Instance(name, "redis", 0, address, port, "")
-
-
-def redis_client(spec: Spec) -> Write:
-    """Return a write through redis-py, to the address that follows the master of set 1."""
-    route = RedisRoute.of(spec)
-    address = route.edge_address.split(",")[0]
-    options = _login_options(route.username, route.password_file) | _timeout_options(spec)
-    client = redis.Redis(address, route.edge_port, route.db, **options)
-    return lambda: Acknowledged("", _append_new_id(spec, client))
-
-
-class _RelocatingSentinel(Sentinel):
-    """Finds Sentinels whose pods were replaced, as an application does through their DNS names."""
-
-    def __init__(self, spec: Spec, **options: Any) -> None:
-        self._spec = spec
-        self._known = spec.instances_of("sentinel")
-        super().__init__([(server.address, server.port) for server in self._known], **options)
-
-    def discover_master(self, service_name: str) -> Any:
-        if (now := self._spec.instances_of("sentinel")) != self._known:
-            addresses = [(server.address, server.port) for server in now]
-            self._known = now
-            self.sentinels = Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
-        return reachable_address(self._spec.instances_of("redis"), *super().discover_master(service_name))
-
-
-def sentinel_client(spec: Spec, number: int) -> Write:
-    """Return a write through redis-py to the master that the Sentinels name for a set."""
-    route = RedisRoute.of(spec)
-    asking = _login_options(route.sentinel_username, route.sentinel_password_file) | _timeout_options(spec)
-    client = _RelocatingSentinel(spec, sentinel_kwargs=asking, **certificates.tls_options()).master_for(
-        route.master or f"set-{number}", **_login_options(route.username, route.password_file), **_timeout_options(spec)
-    )
-
-    def write() -> Acknowledged:
-        stored = _append_new_id(spec, client)
-        return Acknowledged(spec.name_of("redis", *client.connection_pool.master_address), stored)
-
-    return write
-
-
-def _append_new_id(spec: Spec, client: redis.Redis) -> str:
-    """Append a new id, and return it."""
-    stored = stock_id()
-    client.rpush(list_key(spec.run, "applications"), stored)
-    return stored
-
-
-class _CredentialsFromFile(redis.CredentialProvider):
-    """An account whose password is read for each connection. Our own writers renew that file after a rotation."""
-
-    def __init__(self, username: str, password_file: str) -> None:
-        self.username, self._file = username, password_file
-
-    def get_credentials(self) -> Any:
-        return (self.username, read_secret_file(self._file)) if self.username else (read_secret_file(self._file),)
-
-
-def _login_options(username: str, password_file: str) -> dict[str, Any]:
-    secured = certificates.tls_options() | certificates.certificate_check_options()
-    if password_file and read_secret_file(password_file):
-        return {"credential_provider": _CredentialsFromFile(username, password_file), **secured}
-    return {"username": username or None, "password": None, **secured}
-
-
-def _timeout_options(spec: Spec) -> dict[str, Any]:
-    service = spec.services.get("redis", Service())
-    return {key: float(service.value(key)) for key in TIMEOUTS if service.has(key)}
+    return Instance(name=name, component="redis", ordinal=0, address=address, port=port, node="")

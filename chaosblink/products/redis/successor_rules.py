@@ -1,9 +1,8 @@
 """The conformance rules that name Redis's next master, and follow it until clients write to it.
 
-A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name. `Failover` repeats the
-Sentinels' choice, and `fixes` words the commands that repair a finding. Its `candidates` are the replicas that may be
-promoted, and its `views` say what each Sentinel knows. `Successor` is the prediction that the output shows.
+A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong, and a `Risk` if the next
+failover would still work. `Failover` repeats the Sentinels' choice: its `candidates` are the replicas that they may
+promote, and its `views` say what each Sentinel knows. `Successor` is the prediction that the output shows.
 
 The *service* is the address that applications use. `servers.unlisted` counts servers that the user has not named.
 """
@@ -61,25 +60,27 @@ def candidate(servers: Servers) -> Found:
         yield Finding("replica-priority is 0 on every replica", _fix_for_priority(servers, replicas))
         return
     failover = Failover(servers)
-    for server_name, master in failover.astray.items():
-        why = f"{server_name} watches {address_of(master)}, which is not {failover.leader}"
+    for server_name, master in failover.misdirected_sentinels.items():
+        why = f"{server_name} watches {address_of(master)}, which is not {failover.master_name}"
         fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
         severity = Risk if failover.views else Finding  # a Sentinel that watches the right master can still act
         yield severity(why, fix)
-    if not failover.views and not failover.astray:
-        yield Finding(f"no Sentinel watches {failover.leader}", "correct sentinel.master")
+    if not failover.views and not failover.misdirected_sentinels:
+        yield Finding(f"no Sentinel watches {failover.master_name}", "correct sentinel.master")
     for server_name, view in failover.views.items():
-        if not failover.choice(view):
-            tried = ", ".join(sorted(address_of(each) for each in view.replicas if not is_reached(each)))
-            why = f"{server_name} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
+        if not failover.best_replicas(view):
+            silent_addresses = ", ".join(sorted(address_of(each) for each in view.replicas if not is_reached(each)))
+            why = f"{server_name} reaches no replica that it may promote"
+            if silent_addresses:
+                why += f" (no answer from {silent_addresses})"
             yield Finding(why, _UNREACHABLE_FIX)
-    names = tuple(failover.candidates)
-    for stale in names:
-        if not failover.follows(stale):
+    candidate_names = tuple(failover.candidates)
+    for name in candidate_names:
+        if not failover.follows_master(name):
             yield Finding(
-                f"the Sentinels would promote {stale}, which lacks the master's writes", "repair its replication"
+                f"the Sentinels would promote {name}, which lacks the master's writes", "repair its replication"
             )
-    yield Successor(failover.leader, names)
+    yield Successor(failover.master_name, candidate_names)
 
 
 def _fix_for_priority(servers: Servers, replicas: dict[str, ServerState]) -> str:
@@ -88,9 +89,11 @@ def _fix_for_priority(servers: Servers, replicas: dict[str, ServerState]) -> str
     An operator may hold a replica back until it has the data.
     """
     replication_id = servers.read(read_state, servers.leader).info["master_replid"]
-    if not (own := {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}):
+    if not (
+        following := {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}
+    ):
         return f"first let a replica follow {servers.leader.name}, then ask again"
-    fix = fixes.how_to_set(own, "replica-priority 100")
+    fix = fixes.how_to_set(following, "replica-priority 100")
     return fixes.unless_failover_pending(servers, f"{fix}; leave out any that must never lead")
 
 
@@ -122,11 +125,11 @@ def redirection(servers: Servers) -> Found:
     failover = Failover(servers)
     for name in sorted(failover.states.keys() - failover.candidates.keys()):
         yield from _refused_commands(servers, name, failover)
-    reached = {name for view in failover.views.values() for name in failover.reached(view)}
+    reached = {name for view in failover.views.values() for name in failover.reachable_replicas(view)}
     if not reached:  # `candidate` reports that
         return
-    for name in sorted(failover.states.keys() - reached - {failover.leader}):
-        if not failover.is_chained(name):
+    for name in sorted(failover.states.keys() - reached - {failover.master_name}):
+        if not failover.may_be_chained(name):
             yield Finding(f"no Sentinel reaches {name}", _UNREACHABLE_FIX)
 
 
@@ -134,11 +137,11 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
     """Yield why a server would refuse the commands with which the Sentinels promote or redirect it."""
     server = failover.states[name]
     try:
-        misnamed = failover.misnamed(name)
+        misnamed = failover.commands_without_working_name(name)
     except NotChecked as gap:
         servers.gaps.append(gap)
         return
-    if disabled := [each for each in misnamed if server.is_disabled(each)]:
+    if disabled := [each for each in misnamed if server.is_command_disabled(each)]:
         fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {fixes.RESTART_ADVICE}"
         why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
         yield Finding(why, servers.if_healthy(fix))
@@ -146,7 +149,7 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
         fix = "give every server the same names, and every Sentinel a rename-command line for each, while it is stopped"
         yield Finding(f"the Sentinels need {' and '.join(misnamed)}, but lack the name that {name} uses", fix)
     else:
-        for user, rights in failover.refusals(server).items():
+        for user, rights in failover.rights_that_sentinels_lack(server).items():
             grant = f"if only they use it, {fixes.how_to_grant(name, server, user, rights)}"
             fix = "" if user == "default" else fixes.unless_failover_pending(servers, grant)
             yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
@@ -165,19 +168,23 @@ def spare_replica(servers: Servers) -> Found:
     if len(servers.answers) < 2:
         servers.compared(read_state)  # with a single server, this raises NotApplicable or NotChecked
     states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
-    remaining = len(servers.followers) + servers.unlisted - 1  # the replicas of a new master, at best
-    demanding = {name: state for name, state in states.items() if _replicas_needed(state) > remaining}
+    replicas_at_best = len(servers.followers) + servers.unlisted - 1  # of a new master
+    demanding = {name: state for name, state in states.items() if _replicas_needed(state) > replicas_at_best}
     fix = ""
-    if remaining > 0 and demanding:  # never propose 0, because then nothing would stop a master that is cut off
+    if replicas_at_best > 0 and demanding:  # never propose 0, because then nothing would stop a master that is cut off
         fix = fixes.unless_failover_pending(
-            servers, f"add a replica, or {fixes.how_to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
+            servers, f"add a replica, or {fixes.how_to_set(demanding, f'{MIN_REPLICAS} {replicas_at_best}')}"
         )
-    yield from (Risk(_too_few_replicas_text(state, remaining), fix) for state in demanding.values())
+    yield from (Risk(_too_few_replicas_text(state, replicas_at_best), fix) for state in demanding.values())
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)
         for name, state in failover.candidates.items():
-            if _replicas_needed(state) and _replicas_needed(state) > (left := failover.replicas_of(name)):
-                yield Finding(_too_few_replicas_text(state, left), fix if left == remaining else "")
+            if _replicas_needed(state) and _replicas_needed(state) > (
+                actual_replicas := failover.replica_count_after_promotion(name)
+            ):
+                yield Finding(
+                    _too_few_replicas_text(state, actual_replicas), fix if actual_replicas == replicas_at_best else ""
+                )
 
 
 def _replicas_needed(server: ServerState) -> int:
@@ -235,14 +242,14 @@ def service(servers: Servers) -> Found:
     if "service" not in servers.entry or servers.is_endpoint:
         raise NotApplicable
     leader = servers.leader
-    entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
-    if clients_are_pinned_to(leader, entrances):
+    client_addresses = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
+    if clients_are_pinned_to(leader, client_addresses):
         yield f"the service is the address of {leader.name} itself"
     else:
-        yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")
-    proxies = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
-    for proxy, reached in servers.each(read_run_ids_behind, proxies).items():
-        if isinstance(reached, str):
-            yield f"the service {proxy} does not answer ({reached})"
-        elif reached != {servers.read(read_state, leader).info["run_id"]}:
+        yield Assumed(f"the clients' address {'follows a new' if client_addresses else 'leads to the'} master")
+    proxies = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in client_addresses]
+    for proxy, run_ids_or_error in servers.each(read_run_ids_behind, proxies).items():
+        if isinstance(run_ids_or_error, str):
+            yield f"the service {proxy} does not answer ({run_ids_or_error})"
+        elif run_ids_or_error != {servers.read(read_state, leader).info["run_id"]}:
             yield f"the service {proxy} does not always lead to {leader.name}"

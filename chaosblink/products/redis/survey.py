@@ -23,28 +23,28 @@ CLUSTER_MODE = "Redis Cluster (cluster mode) is not supported; only a master wit
 NO_PASSWORD = "it needs a password that its container does not show"
 
 
-def ask_port(door: Door, kind: str) -> Told | None:
+def ask_port(door: Door, component: str) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     refusal = None
     for source, password in {"": "", **door.secrets}.items():  # first without a password
         options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), ASK_TIMEOUT_S)
         options |= {"password": password or None, "decode_responses": True, "retry": Retry(NoBackoff(), 0)}
         try:
-            with redis.Redis(door.address, door.port, **options) as link:
-                return replace(_ask_server(link), account={"password": source} if source else {})
+            with redis.Redis(door.address, door.port, **options) as connection:
+                return replace(_ask_server(connection), account={"password": source} if source else {})
         except (redis.AuthenticationError, redis.exceptions.NoPermissionError):
-            refusal = Told(kind, lacks={"password": NO_PASSWORD})
+            refusal = Told(component, lacks={"password": NO_PASSWORD})
         except redis.RedisError as error:
             if "protected mode" in str(error):
-                return Told(kind, note="its protected mode refuses this machine: give it a password")
+                return Told(component, note="its protected mode refuses this machine: give it a password")
             return refusal
     return refusal
 
 
-def _ask_server(link: redis.Redis) -> Told:
-    info = link.info()
+def _ask_server(connection: redis.Redis) -> Told:
+    info = connection.info()
     if info.get("redis_mode", info.get("server_mode")) == "sentinel":
-        masters: Any = link.sentinel_masters()
+        masters: Any = connection.sentinel_masters()
         watched = {  # each master's run id and timeout in seconds, for `with_watched_master`
             name: (str(each["runid"]), ceil(int(each["down-after-milliseconds"]) / 1000))
             for name, each in masters.items()
@@ -54,8 +54,8 @@ def _ask_server(link: redis.Redis) -> Told:
         return Told("redis", unsupported=CLUSTER_MODE)
     leads = info["role"] == "master"
     is_in_sync = leads or info.get("master_link_status") == "up"
-    cluster = str(info.get("master_replid", "")) if is_in_sync else ""  # a master and its replicas share that id
-    return Told("redis", cluster=cluster, leads=leads, identity=str(info["run_id"]))
+    replication_id = str(info.get("master_replid", "")) if is_in_sync else ""  # a master and its replicas share that id
+    return Told("redis", cluster=replication_id, leads=leads, identity=str(info["run_id"]))
 
 
 def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
@@ -73,8 +73,8 @@ def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
 
 def why_unsupported(servers: RunningServers) -> str:
     """Return why the first server's mode cannot be tested."""
-    with servers.client(first := servers.instances()[0]) as link:
-        info = link.info()
+    with servers.client(first := servers.instances()[0]) as connection:
+        info = connection.info()
     if info.get("cluster_enabled"):
         return f"{first.name} runs in cluster mode: {CLUSTER_MODE}"
     is_sentinel = info.get("redis_mode", info.get("server_mode")) == "sentinel"
@@ -86,25 +86,27 @@ def why_unsupported(servers: RunningServers) -> str:
 def compare_replicas(servers: RunningServers) -> Members:
     """Compare the file with the servers that the Sentinels could promote. Run ids are the same under any address."""
     sentinels = servers.neighbour("sentinel")
-    listed = {}  # the servers' names by run id
+    names_by_run_id = {}  # the servers' names by run id
     for instance in servers.instances():
-        with servers.client(instance) as link:
-            listed[str(link.info("server")["run_id"])] = instance.name
-    name = sentinels.service.value("master")
+        with servers.client(instance) as connection:
+            names_by_run_id[str(connection.info("server")["run_id"])] = instance.name
+    master_name = sentinels.service.value("master")
     unlisted = {}
     problems = []
     for sentinel in sentinels.instances():
-        with sentinels.client(sentinel) as link:
-            master = link.sentinel_masters()[name]
-            known = [master, *link.sentinel_slaves(name)]
-        alive = {str(each["runid"]): each for each in known if _is_alive(each)}
-        watches_other_servers = str(master["runid"]) not in listed and not listed.keys() & alive.keys()
+        with sentinels.client(sentinel) as connection:
+            master = connection.sentinel_masters()[master_name]
+            entries = [master, *connection.sentinel_slaves(master_name)]
+        alive = {str(entry["runid"]): entry for entry in entries if _is_alive(entry)}
+        watches_other_servers = (
+            str(master["runid"]) not in names_by_run_id and not names_by_run_id.keys() & alive.keys()
+        )
         if watches_other_servers:
             return Members()  # the store's own check names the master that they watch instead
-        for runid, each in alive.items():
-            if runid not in listed and each.get("slave-priority") != 0:
-                unlisted[runid] = authority(each["ip"], each["port"])
-        if unseen := [server for runid, server in listed.items() if runid not in alive]:
+        for runid, entry in alive.items():
+            if runid not in names_by_run_id and entry.get("slave-priority") != 0:
+                unlisted[runid] = authority(entry["ip"], entry["port"])
+        if unseen := [server for runid, server in names_by_run_id.items() if runid not in alive]:
             cause = "so it cannot promote that server; check the address that the server announces"
             problems.append(f"{sentinel.name} does not see {', '.join(unseen)}, {cause}")
     return Members(sorted(unlisted.values()), problems[:1], may_pass=True)
@@ -113,16 +115,19 @@ def compare_replicas(servers: RunningServers) -> Members:
 def compare_sentinels(servers: RunningServers) -> Members:
     """Compare the file with the Sentinels that vote."""
     instances = servers.instances()
-    name = servers.service.value("master")
+    master_name = servers.service.value("master")
     for instance in instances:
-        with servers.client(instance) as link, suppress(redis.ResponseError):  # Redis's check names a wrong master
-            others = [each for each in link.sentinel_sentinels(name) if _is_alive(each)]
-            if len(others) + 1 < len(instances):
-                knows = f"{instance.name} knows {len(others)} other Sentinels, but the file names {len(instances) - 1}"
+        with (
+            servers.client(instance) as connection,
+            suppress(redis.ResponseError),
+        ):  # Redis's check names a wrong master
+            peers = [entry for entry in connection.sentinel_sentinels(master_name) if _is_alive(entry)]
+            if len(peers) + 1 < len(instances):
+                knows = f"{instance.name} knows {len(peers)} other Sentinels, but the file names {len(instances) - 1}"
                 return Members(problems=[f"{knows}; they must watch one master and reach each other"], may_pass=True)
-            if surplus := len(others) + 1 - len(instances):
-                named = [each for each in others if not any(_is_entry_of(server, each) for server in instances)]
-                return Members([authority(each["ip"], each["port"]) for each in named or others][:surplus])
+            if surplus := len(peers) + 1 - len(instances):
+                unlisted = [entry for entry in peers if not any(_is_entry_of(server, entry) for server in instances)]
+                return Members([authority(entry["ip"], entry["port"]) for entry in unlisted or peers][:surplus])
     return Members()
 
 

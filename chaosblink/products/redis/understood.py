@@ -28,7 +28,8 @@ from chaosblink.instances import Instance
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.products.redis import settings
 from chaosblink.products.redis.check import Fields
-from chaosblink.products.redis.readings import SentinelView, ServerState, read_state
+from chaosblink.products.redis.readings import ServerState, read_state
+from chaosblink.products.redis.sentinel_readings import SentinelView
 from chaosblink.products.redis.sentinel_rules import Views, views_by_master
 from chaosblink.products.redis.server import Sentinel
 
@@ -93,17 +94,17 @@ def _read_global_settings(sentinels: Sentinel, server: Instance) -> Fields | Non
 
     Without arguments, SENTINEL DEBUG changes nothing. Older versions lack these commands, and their settings too.
     """
-    found: Fields = {}
-    with sentinels.client(server) as link:
+    values: Fields = {}
+    with sentinels.client(server) as connection:
         for words in (("CONFIG", "GET", "*"), ("DEBUG",)):
             try:
-                reply = link.execute_command("SENTINEL", *words)
+                reply = connection.execute_command("SENTINEL", *words)
             except redis.exceptions.NoPermissionError:
                 return None
             except redis.ResponseError:
                 continue
-            found |= reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2], strict=True))
-    return {key.lower().replace("replica", "slave"): value for key, value in found.items() if key != "sentinel-pass"}
+            values |= reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2], strict=True))
+    return {key.lower().replace("replica", "slave"): value for key, value in values.items() if key != "sentinel-pass"}
 
 
 @rule(
@@ -114,11 +115,11 @@ def _read_global_settings(sentinels: Sentinel, server: Instance) -> Fields | Non
     **_RULE_TEXTS,
 )
 def sentinels_understood(servers: Servers) -> Found:
-    read = servers.each(_read_global_settings, [name for name, answer in servers.answers.items() if answer.role])
-    if hidden := [name for name, values in read.items() if values is None]:
-        yield Unexamined(f"resolve-hostnames and the timers of {', '.join(hidden)}, which the account may not read")
-    own = {name: values for name, values in read.items() if values}
-    for name, values in own.items():
+    readings = servers.each(_read_global_settings, [name for name, answer in servers.answers.items() if answer.role])
+    if unreadable := [name for name, values in readings.items() if values is None]:
+        yield Unexamined(f"resolve-hostnames and the timers of {', '.join(unreadable)}, which the account may not read")
+    global_settings = {name: values for name, values in readings.items() if values}
+    for name, values in global_settings.items():
         unjudged = {
             key: value for key, value in values.items() if not settings.UNDERSTOOD_SENTINEL_SETTINGS.fullmatch(key)
         }
@@ -128,29 +129,35 @@ def sentinels_understood(servers: Servers) -> Found:
             if key in settings.DEFAULT_TIMERS_MS or not settings.is_off(value)
         }
         yield from not_understood({name: in_use}, known=(), defaults=settings.DEFAULT_TIMERS_MS)
-    for _, every in views_by_master(servers):
-        views = {name: view for name, view in every.items() if view.master}
+    for _, all_views in views_by_master(servers):
+        views = {name: view for name, view in all_views.items() if view.master}
         for name, view in views.items():
             yield from (setting._replace(server=name) for setting in _unusual_in_view(view, len(views)))
         yield from _differences_between(views)
-        yield from _dependence_on_dns(servers, views, own)
+        yield from _dependence_on_dns(servers, views, global_settings)
 
 
-def _unusual_in_view(view: SentinelView, watching: int) -> list[NotUnderstood]:
-    """Return what is unusual in one Sentinel's view of a master that so many Sentinels are `watching`."""
+def _unusual_in_view(view: SentinelView, sentinel_count: int) -> list[NotUnderstood]:
+    """Return what is unusual in one Sentinel's view of a master that `sentinel_count` Sentinels watch."""
     master = view.master
-    rest = (name for name, value in master.items() if not settings.is_off(value))
-    found = [NotUnderstood(name) for name in rest if not settings.UNDERSTOOD_MASTER_FIELDS.fullmatch(name)]
+    fields_in_use = (name for name, value in master.items() if not settings.is_off(value))
+    unusual = [NotUnderstood(name) for name in fields_in_use if not settings.UNDERSTOOD_MASTER_FIELDS.fullmatch(name)]
     flags = {flag for each in (master, *view.replicas, *view.peers) for flag in each["flags"].split(",")}
-    found += [NotUnderstood(flag, why="a failover may be under way") for flag in sorted(flags - _USUAL_FLAGS)]
-    found += [NotUnderstood(name, why=why) for name, (least, why) in _SHORTEST_MS.items() if int(master[name]) < least]
-    states = (
+    unusual += [NotUnderstood(flag, why="a failover may be under way") for flag in sorted(flags - _USUAL_FLAGS)]
+    unusual += [
+        NotUnderstood(name, why=why) for name, (least, why) in _SHORTEST_MS.items() if int(master[name]) < least
+    ]
+    symptoms = (
         ("parallel-syncs", int(master["parallel-syncs"]) < 1, "replicas are redirected only after failover-timeout"),
         ("role-reported", master["role-reported"] != "master", "the master that it watches says it is a replica"),
-        ("num-other-sentinels", len(view.peers) + 1 < watching, "it lacks a peer; two may share a myid or an address"),
-        ("simulate-failure", view.own["sentinel_simulate_failure_flags"], "it will exit during a failover"),
+        (
+            "num-other-sentinels",
+            len(view.peers) + 1 < sentinel_count,
+            "it lacks a peer; two may share a myid or an address",
+        ),
+        ("simulate-failure", view.own_info["sentinel_simulate_failure_flags"], "it will exit during a failover"),
     )
-    return found + [NotUnderstood(name, why=why) for name, is_so, why in states if is_so]
+    return unusual + [NotUnderstood(name, why=why) for name, is_present, why in symptoms if is_present]
 
 
 def _differences_between(views: Views) -> Found:
@@ -164,21 +171,23 @@ def _differences_between(views: Views) -> Found:
         yield Unexamined(f"what the Sentinels' client-reconfig-script {scripts[0]} does")
 
 
-def _dependence_on_dns(servers: Servers, views: Views, own: dict[str, Fields]) -> Found:
+def _dependence_on_dns(servers: Servers, views: Views, global_settings: dict[str, Fields]) -> Found:
     """Name the host names on which a failover depends. Sentinels and replicas look them up in their only thread.
 
     A container engine forgets a dead container's name, and passes the question on to a server that may never answer.
     A full name has a zone whose server is expected to answer, even if only that the name is gone.
     """
     entries = [each for view in views.values() for each in (view.master, *view.replicas, *view.peers)]
-    names = sorted({each[key] for each in entries for key in ("ip", "master-host") if _needs_dns(each.get(key, "?"))})
+    host_names = sorted(
+        {each[key] for each in entries for key in ("ip", "master-host") if _needs_dns(each.get(key, "?"))}
+    )
     in_containers = any(CONTAINERS in part.written for part in servers.parts.values())
-    if doubtful := [name for name in names if in_containers or not _is_fully_qualified(name)]:
+    if doubtful := [name for name in host_names if in_containers or not _is_fully_qualified(name)]:
         yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_DNS_CAN_BLOCK}")
-    elif names:
-        yield Assumed(f"DNS answers at once for {', '.join(names)} when that server is gone")
+    elif host_names:
+        yield Assumed(f"DNS answers at once for {', '.join(host_names)} when that server is gone")
     for sentinel in views:
-        values = own.get(sentinel, {})
+        values = global_settings.get(sentinel, {})
         if values.get("resolve-hostnames") == "yes" and values.get("announce-hostnames") == "no":
             why = "without announce-hostnames, it does not show whether it watches a name that can vanish"
             yield NotUnderstood("resolve-hostnames", sentinel, why)

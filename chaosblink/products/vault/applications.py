@@ -24,7 +24,9 @@ _HVAC_TIMEOUT_S = 30
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through hvac. It knows only one host, so an application with a list has a client for each."""
-    search = HostSearch([_client(spec, route) for route in VaultRoute.of(spec).ways()])  # stays with a host that works
+    search = HostSearch(
+        [_client(spec, route) for route in VaultRoute.of(spec).host_routes()]
+    )  # stays with a host that works
 
     def write() -> object:
         chosen = search.order()[0]
@@ -48,7 +50,7 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
     client.session.headers["Host"] = route.host
     client.session.mount("https://", FixedHostnameAdapter(route.host))
     if not route.token_file:
-        client.auth.approle.login(**route.role())
+        client.auth.approle.login(**route.approle_credentials())
     store = partial(client.secrets.kv.v2.create_or_update_secret, secret={"chaos": "1"}, mount_point=route.mount)
 
     def write() -> Acknowledged:

@@ -53,11 +53,11 @@ def with_remedy(refusal: Answered) -> str:
     return f"{refusal}; check mount" if "no handler for route" in refusal.message else str(refusal)
 
 
-def check_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
+def check_engine(client: httpx.Client, mount: str) -> Iterator[Concern]:
     """Yield an obstacle unless the mount is a KV v2 engine. Its first segments may name a namespace."""
     segments = mount.split("/")
     for depth in range(len(segments)):  # we do not know how many segments are the namespace, so try each number
-        answer = link.get("/".join(["/v1", *segments[:depth], "sys/internal/ui/mounts", *segments[depth:]]))
+        answer = client.get("/".join(["/v1", *segments[:depth], "sys/internal/ui/mounts", *segments[depth:]]))
         if answer.is_success:
             engine = answer.json()["data"]
             if engine["type"] not in ("kv", "generic"):
@@ -67,10 +67,10 @@ def check_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
             return
 
 
-def check_token(link: httpx.Client, demand: RunRequirements) -> Iterator[Concern]:
+def check_token(client: httpx.Client, demand: RunRequirements) -> Iterator[Concern]:
     """Yield why the token cannot outlast the run. It is renewed, because only that shows the limits of its issuer."""
     try:
-        token = _look_up_token(link)
+        token = _look_up_token(client)
     except Answered as refusal:
         if refusal.status != 403:  # a token without the default policy may not look itself up, but can still write
             raise
@@ -79,29 +79,29 @@ def check_token(link: httpx.Client, demand: RunRequirements) -> Iterator[Concern
     if token["num_uses"]:
         yield Obstacle("the token has a use limit, and a run needs thousands of requests; create one without num_uses")
     elif token["expire_time"] and token["ttl"] < demand.run_s:
-        yield from _check_lifetime(link, token, demand)
+        yield from _check_lifetime(client, token, demand)
 
 
-def _check_lifetime(link: httpx.Client, token: dict[str, Any], demand: RunRequirements) -> Iterator[Concern]:
+def _check_lifetime(client: httpx.Client, token: dict[str, Any], demand: RunRequirements) -> Iterator[Concern]:
     """Yield an obstacle if renewals cannot keep a token alive for the whole run, and through an outage."""
     too_short = f"and the run may last {demand.run_s:.0f} s; create a token with a longer TTL, or a periodic one"
     if not token["renewable"]:
         yield Obstacle(f"the {token['type']} token expires in {token['ttl']} s and cannot be renewed, {too_short}")
         return
     try:
-        renewal = _renew_token(link, demand.run_s)
+        renewal = _renew_token(client, demand.run_s)
     except Answered as refusal:
         yield Obstacle(f"the token expires in {token['ttl']} s and was not renewed ({refusal}), {too_short}")
         return
-    granted = renewal["auth"]["lease_duration"]
-    capped = any("max_ttl" in warning for warning in renewal.get("warnings") or ())
-    left_s = min(granted if capped else demand.run_s, _until_explicit_limit(token))
-    needed = 2 * demand.back_within_s  # twice the longest outage that the user accepts
+    granted_s = renewal["auth"]["lease_duration"]
+    is_capped = any("max_ttl" in warning for warning in renewal.get("warnings") or ())
+    left_s = min(granted_s if is_capped else demand.run_s, _until_explicit_limit(token))
+    needed_s = 2 * demand.back_within_s  # twice the longest outage that the user accepts
     if left_s < demand.run_s:
         yield Obstacle(f"the token expires in {left_s:.0f} s because of its max TTL, {too_short}")
-    elif granted < min(needed, demand.run_s):
-        expires = f"the token expires {granted} s after each renewal, and an outage of Vault prevents renewals"
-        yield Obstacle(f"{expires}; create one with a period of at least {needed:g} s")
+    elif granted_s < min(needed_s, demand.run_s):
+        expires = f"the token expires {granted_s} s after each renewal, and an outage of Vault prevents renewals"
+        yield Obstacle(f"{expires}; create one with a period of at least {needed_s:g} s")
 
 
 def _until_explicit_limit(token: dict[str, Any]) -> float:
@@ -112,31 +112,31 @@ def _until_explicit_limit(token: dict[str, Any]) -> float:
     return float(token["creation_time"] + token["explicit_max_ttl"] - now)
 
 
-def renew_if_due(link: httpx.Client) -> bool:
+def renew_if_due(client: httpx.Client) -> bool:
     """Renew the token if it ends soon, and return whether it may need that again."""
-    token = _look_up_token(link)
+    token = _look_up_token(client)
     if token["num_uses"] or not token["renewable"]:
         return False
     if token["ttl"] < RENEW_BELOW_S:
-        _renew_token(link, RENEW_BELOW_S + 60)
+        _renew_token(client, RENEW_BELOW_S + 60)
     return True
 
 
-def _look_up_token(link: httpx.Client) -> dict[str, Any]:
-    return {"renewable": False} | dict(require_success(link.get("/v1/auth/token/lookup-self")).json()["data"])
+def _look_up_token(client: httpx.Client) -> dict[str, Any]:
+    return {"renewable": False} | dict(require_success(client.get("/v1/auth/token/lookup-self")).json()["data"])
 
 
-def _renew_token(link: httpx.Client, seconds: float) -> dict[str, Any]:
-    return dict(require_success(link.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
+def _renew_token(client: httpx.Client, seconds: float) -> dict[str, Any]:
+    return dict(require_success(client.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
 
 
-def check_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
+def check_quotas(client: httpx.Client, folder: str) -> Iterator[Concern]:
     """Yield an obstacle if a rate quota would refuse our clients.
 
     Only an operator may read the quotas, so we list our empty folder for a moment at the clients' rate.
     """
     for _ in range(round(QUOTA_TRIAL_S * REQUESTS_A_SECOND)):
-        if (answer := link.request("LIST", folder)).status_code == 429:
+        if (answer := client.request("LIST", folder)).status_code == 429:
             remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"
             yield Obstacle(f"{Answered(answer)}; {remedy}")
             return

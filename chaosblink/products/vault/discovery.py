@@ -56,14 +56,14 @@ def cluster_id(servers: Vault, instance: Instance) -> str:
 def members(servers: Vault, answering: list[Instance]) -> list[Member]:
     """Return Raft's voters."""
     token = servers.service.value(ADMIN_TOKEN) or servers.service.value("token")
-    known = servers.request(answering[0], RAFT_PATH, token)["data"]["config"]["servers"]
-    return [Member(each["node_id"], _host_and_port(each["address"])[0]) for each in known if each["voter"]]
+    raft_servers = servers.request(answering[0], RAFT_PATH, token)["data"]["config"]["servers"]
+    return [Member(each["node_id"], _host_and_port(each["address"])[0]) for each in raft_servers if each["voter"]]
 
 
 def _cluster_behind(url: Url, host: str, port: int) -> Cluster:
     asked = Member("", host, port)
     prefixes = _variable_prefixes(url, asked)
-    with _client(url, prefixes) as client:
+    with _http_client(url, prefixes) as client:
         return _ask_for_cluster(client, url, asked, prefixes)
 
 
@@ -75,9 +75,9 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
     if not any(f"BAO_{name}" in CALLERS_ENVIRONMENT for name in ("TOKEN", *_TLS_VARIABLES)):
         return _VAULT_PREFIXES
 
-    def ask_product(trusting: tuple[str, ...]) -> tuple[str, ...]:
-        with _client(url, trusting) as client:
-            health = _get(client, url, asked, trusting, "sys/health")
+    def ask_product(tls_prefixes: tuple[str, ...]) -> tuple[str, ...]:
+        with _http_client(url, tls_prefixes) as client:
+            health = _get_json(client, url, asked, tls_prefixes, "sys/health")
         return (
             _VAULT_PREFIXES
             if "enterprise" in health or health["version"].startswith(("0.", "1."))
@@ -89,19 +89,22 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
     return ask_product(_VAULT_PREFIXES)
 
 
-def _client(url: Url, prefixes: tuple[str, ...]) -> httpx.Client:
-    if url.scheme == "https" and not _setting(prefixes, "CACERT"):
+def _http_client(url: Url, prefixes: tuple[str, ...]) -> httpx.Client:
+    """Return an HTTP client that trusts the CA in the user's variables."""
+    if url.scheme == "https" and not _variable_value(prefixes, "CACERT"):
         for unsupported in ("CACERT_BYTES", "CAPATH"):
-            if _setting(prefixes, unsupported):
-                name = _variable(prefixes, unsupported)
+            if _variable_value(prefixes, unsupported):
+                name = _variable_name(prefixes, unsupported)
                 raise PlatformError(f"{name} is not supported; name a file with the CAs in {prefixes[0]}_CACERT")
-    return web_client(url.scheme, _setting(prefixes, "CACERT"))
+    return web_client(url.scheme, _variable_value(prefixes, "CACERT"))
 
 
-def _get(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...], path: str, token: str = "") -> Any:
+def _get_json(
+    client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...], path: str, token: str = ""
+) -> Any:
     headers = {"X-Vault-Token": token} if token else {}
-    name = _setting(prefixes, "TLS_SERVER_NAME") or asked.host
-    page = client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name})
+    tls_name = _variable_value(prefixes, "TLS_SERVER_NAME") or asked.host
+    page = client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": tls_name})
     if token and page.is_redirect:
         raise ConnectionError("it cannot pass a request on to its leader")
     return page.json()
@@ -109,47 +112,62 @@ def _get(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...
 
 def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...]) -> Cluster:
     """Ask a server for its cluster, and return that as a platform file's entry."""
-    get = partial(_get, client, url, asked, prefixes)
-    name = _setting(prefixes, "TLS_SERVER_NAME")
+    get = partial(_get_json, client, url, asked, prefixes)
+    tls_name = _variable_value(prefixes, "TLS_SERVER_NAME")
     seal = get("sys/seal-status")  # no token is sent before this shows that the server is Vault
     if seal["sealed"]:
         raise ConnectionError("it is sealed")
-    source, token = _token(prefixes)
+    token_source, token = _find_token(prefixes)
     leader = get("sys/leader")
-    found = [asked]
+    cluster_members = [asked]
     if leader.get("ha_enabled"):
         status = get(HA_STATUS_PATH, token)
         leader = leader if leader.get("leader_address") else _leader_from_ha_status(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
         raft = get(RAFT_PATH, token) if seal.get("storage_type") == "raft" else {}
-        found = _members(leader, raft, status)
+        cluster_members = _merge_member_lists(leader, raft, status)
         is_here = program_answers_locally(_PROCESS_PATTERN, asked) or _is_local_proxy(
-            client, url, found, seal, name or asked.host
+            client, url, cluster_members, seal, tls_name or asked.host
         )
         # A single server may announce an address that we cannot reach, such as its loopback. It is the one we asked.
-        is_alone = len(found) == 1 and not reachable_host(found[0].host, asked.host, is_here)
-        found = [asked._replace(name=found[0].name)] if is_alone else with_reachable_hosts(found, asked, is_here)
-    service = _clients_addresses(client, url, found, bool(name))
-    entry: dict[str, Any] = {**server_list_for_file(found), "service": service, "account": {"token": source}}
+        is_alone = len(cluster_members) == 1 and not reachable_host(cluster_members[0].host, asked.host, is_here)
+        cluster_members = (
+            [asked._replace(name=cluster_members[0].name)]
+            if is_alone
+            else with_reachable_hosts(cluster_members, asked, is_here)
+        )
+    service = _clients_addresses(client, url, cluster_members, has_tls_name=bool(tls_name))
+    entry: dict[str, Any] = {
+        **server_list_for_file(cluster_members),
+        "service": service,
+        "account": {"token": token_source},
+    }
     if url.scheme == "https":
         entry[TLS_KEY] = True
-        if name:
-            entry["host"] = name
-        if ca_file := _setting(prefixes, "CACERT"):
+        if tls_name:
+            entry["host"] = tls_name
+        if ca_file := _variable_value(prefixes, "CACERT"):
             entry["account"][CA_CERT_KEY] = f"file:{Path(ca_file).absolute()}"
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
 
 
-def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: dict[str, Any], name: str) -> bool:
+def _is_local_proxy(
+    client: httpx.Client, url: Url, cluster_members: list[Member], seal: dict[str, Any], tls_name: str
+) -> bool:
     """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
     for member in (
-        member for member in found if seal.get("cluster_id") and program_answers_locally(_PROCESS_PATTERN, member)
+        member
+        for member in cluster_members
+        if seal.get("cluster_id") and program_answers_locally(_PROCESS_PATTERN, member)
     ):
-        page = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
-        for certified in dict.fromkeys([name, member.host]):
+        status_url = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
+        for name_to_try in dict.fromkeys([tls_name, member.host]):
             with suppress(httpx.HTTPError, LookupError, ValueError):
-                if client.get(page, extensions={"sni_hostname": certified}).json()["cluster_id"] == seal["cluster_id"]:
+                if (
+                    client.get(status_url, extensions={"sni_hostname": name_to_try}).json()["cluster_id"]
+                    == seal["cluster_id"]
+                ):
                     return True
     return False
 
@@ -165,54 +183,57 @@ def _leader_from_ha_status(status: dict[str, Any]) -> dict[str, Any]:
     raise ConnectionError("it has no leader")
 
 
-def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any]) -> list[Member]:
+def _merge_member_lists(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any]) -> list[Member]:
     """Return the members with their addresses for clients, from Raft's list and that of `sys/ha-status`.
 
     Raft has only cluster ports. For a member that only Raft knows, we take its two ports to be as far apart as the
     leader's.
     """
     nodes = status.get("data", status).get("nodes") or []
-    live = {  # each live member's address for clients, by its cluster address
+    api_by_cluster_address = {  # only of the live members
         _host_and_port(each["cluster_address"]): _host_and_port(each["api_address"])
         for each in nodes
         if each["api_address"]
     }
     if "data" in raft:
-        members = raft["data"]["config"]["servers"]
-    elif live:
-        members = [{"node_id": "", "address": authority(*address)} for address in live]
+        raft_servers = raft["data"]["config"]["servers"]
+    elif api_by_cluster_address:
+        raft_servers = [{"node_id": "", "address": authority(*address)} for address in api_by_cluster_address]
     else:
         grant = f'`path "{RAFT_PATH if raft else HA_STATUS_PATH}" {{ capabilities = ["read"] }}`'
         raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
     port_offset = _host_and_port(leader["leader_address"])[1] - _host_and_port(leader["leader_cluster_address"])[1]
-    announce_a_load_balancer = len(set(live.values())) < len(live)
+    announce_a_load_balancer = len(set(api_by_cluster_address.values())) < len(api_by_cluster_address)
     if announce_a_load_balancer:
-        live = {}
+        api_by_cluster_address = {}
         port_offset = -1  # by default, the port for clients is one below the cluster port
-    places = [(each["node_id"], *_host_and_port(each["address"])) for each in members]
-    return [Member(name, *live.get((host, port), (host, port + port_offset))) for name, host, port in places]
+    cluster_addresses = [(each["node_id"], *_host_and_port(each["address"])) for each in raft_servers]
+    return [
+        Member(name, *api_by_cluster_address.get((host, port), (host, port + port_offset)))
+        for name, host, port in cluster_addresses
+    ]
 
 
-def _clients_addresses(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
+def _clients_addresses(client: httpx.Client, url: Url, cluster_members: list[Member], has_tls_name: bool) -> list[str]:
     """Return a load balancer's address if the servers' certificates have its name; otherwise every server's own."""
-    every = [authority(member.host, member.port) for member in found]
+    member_addresses = [authority(member.host, member.port) for member in cluster_members]
     host, port = url.hosts[0]
-    if is_a_members_own_address(host, port, found):
-        return every
-    must_try_the_name = url.scheme == "https" and not has_name
-    for server in every if must_try_the_name else ():
+    if is_a_members_own_address(host, port, cluster_members):
+        return member_addresses
+    must_try_the_name = url.scheme == "https" and not has_tls_name
+    for server in member_addresses if must_try_the_name else ():
         try:
             client.get(f"https://{server}/v1/sys/seal-status", extensions={"sni_hostname": host})
             break
         except httpx.HTTPError as error:
             if "mismatch" in str(error):
-                return every
+                return member_addresses
     return [authority(*each) for each in url.hosts]
 
 
-def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
+def _find_token(prefixes: tuple[str, ...]) -> tuple[str, str]:
     """Return the token's source, and the token."""
-    source = f"env:{_variable(prefixes, 'TOKEN')}" if _setting(prefixes, "TOKEN") else "file:~/.vault-token"
+    source = f"env:{_variable_name(prefixes, 'TOKEN')}" if _variable_value(prefixes, "TOKEN") else "file:~/.vault-token"
     with suppress(ValueError):
         token = "".join(read_source(source, "").split())
         if token.isascii() and token.isprintable():
@@ -220,14 +241,14 @@ def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
     raise PlatformError(f"Vault lists its members only for a token; export {prefixes[0]}_TOKEN, or run `vault login`")
 
 
-def _variable(prefixes: tuple[str, ...], name: str) -> str:
+def _variable_name(prefixes: tuple[str, ...], suffix: str) -> str:
     """Return the name of the first variable with one of these prefixes that is set; empty if none is."""
-    return next((f"{prefix}_{name}" for prefix in prefixes if f"{prefix}_{name}" in CALLERS_ENVIRONMENT), "")
+    return next((f"{prefix}_{suffix}" for prefix in prefixes if f"{prefix}_{suffix}" in CALLERS_ENVIRONMENT), "")
 
 
-def _setting(prefixes: tuple[str, ...], name: str) -> str:
-    """Return that variable's value."""
-    return CALLERS_ENVIRONMENT.get(_variable(prefixes, name), "")
+def _variable_value(prefixes: tuple[str, ...], suffix: str) -> str:
+    """Return the value of the first variable with one of these prefixes that is set; empty if none is."""
+    return CALLERS_ENVIRONMENT.get(_variable_name(prefixes, suffix), "")
 
 
 def _host_and_port(address: str) -> tuple[str, int]:

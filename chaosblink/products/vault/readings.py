@@ -154,10 +154,10 @@ def read_audit_devices(vault: Vault, leader: Instance) -> Any:
     return _read_with_token(vault, leader, "sys/audit", '"read", "sudo"')
 
 
-def read_seal_or_error(vault: Vault, entrance: Instance) -> Any:
+def read_seal_or_error(vault: Vault, proxy: Instance) -> Any:
     """Return the seal of the server that an address leads to, or else the error as a text."""
     try:
-        return read_seal(vault, entrance)
+        return read_seal(vault, proxy)
     except (aiohttp.ClientError, ValueError) as error:
         return one_line(error)
 

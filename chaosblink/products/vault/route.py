@@ -34,17 +34,17 @@ class VaultRoute(Route):
     listed: bool = False
     """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
 
-    def at(self, address: str, port: int) -> Self:
+    def to_host(self, address: str, port: int) -> Self:
         """Return the route to one host or server, with the name that its certificate must have."""
-        service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
-        host = dns_cache.certificate_name(service, address, port, self.host)
+        as_service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
+        host = dns_cache.certificate_name(as_service, address, port, self.host)
         return replace(self, address=address, port=port, host=host, listed=False)
 
-    def ways(self) -> list[Self]:
+    def host_routes(self) -> list[Self]:
         """Return a route to each host of a list, or else this route."""
-        return [self.at(*each) for each in split_hosts(self.address, self.port)] if self.listed else [self]
+        return [self.to_host(*each) for each in split_hosts(self.address, self.port)] if self.listed else [self]
 
-    def role(self) -> dict[str, str]:
+    def approle_credentials(self) -> dict[str, str]:
         """Return what an AppRole's login takes."""
         return {"role_id": read_secret_file(self.role_id_file), "secret_id": read_secret_file(self.secret_id_file)}
 

@@ -59,12 +59,14 @@ def quorum(servers: Servers) -> Found:
     if not servers.followers and not servers.unlisted:
         yield f"{leader.name} has no working standby"
         return
-    own = servers.read(read_seal, leader)
-    storage = own.get("storage_type")
+    leaders_seal = servers.read(read_seal, leader)
+    storage = leaders_seal.get("storage_type")
     if storage != "raft":
         why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
         raise NotChecked(why, "try a real fault on a test installation")
-    standbys = [server for server in standbys if seals.get(server.name, {}).get("cluster_id") == own.get("cluster_id")]
+    standbys = [
+        server for server in standbys if seals.get(server.name, {}).get("cluster_id") == leaders_seal.get("cluster_id")
+    ]
     try:
         members = servers.read(readings.read_raft_followers, leader)
     except NotChecked:
@@ -74,61 +76,66 @@ def quorum(servers: Servers) -> Found:
     leaders_index = servers.read(readings.read_applied_index, leader)
     has_log = servers.each(partial(readings.receives_log_up_to, leaders_index), standbys)
     if not servers.gaps:
-        yield from _predict_election(servers, members, working={name for name in has_log if has_log[name]})
+        yield from _predict_election(servers, members, up_to_date={name for name in has_log if has_log[name]})
 
 
-def _predict_election(servers: Servers, members: list[RaftMember], working: set[str]) -> Found:
+def _predict_election(servers: Servers, members: list[RaftMember], up_to_date: set[str]) -> Found:
     """Yield the possible successors, or why the voters that outlive the leader cannot elect one.
 
-    Raft needs a majority of all voters, dead ones included. `working` are the listed standbys that have the leader's
+    Raft needs a majority of all voters, dead ones included. `up_to_date` are the listed standbys that have the leader's
     log.
     """
     voters = [member for member in members if member.votes]
     unnamed = [member for member in voters if not member.name and not member.is_lost]
-    electable, surviving = _survivors(members, working, {server.name for server in servers.followers})
+    electable, surviving = _survivors(members, up_to_date, {server.name for server in servers.followers})
     needed = (len(voters) + 1) // 2 + 1  # `voters` lacks the leader
-    refused = {server.name for server, answer in servers.answers.items() if "certificate" in answer.trouble}
-    renamed = [member for member in voters if member.has_another_id and member.name in working]
-    for member in renamed:
+    with_bad_certificate = {
+        server.name for server, answer in servers.answers.items() if "certificate" in answer.trouble
+    }
+    with_wrong_id = [member for member in voters if member.has_another_id and member.name in up_to_date]
+    for member in with_wrong_id:
         fix = f"set the node_id of {member.name} to {member.id} again, restart it, and see that it is unsealed"
         if surviving + 1 < needed:
             fix = f"first add a voter, because the others have no quorum while {member.name} restarts; then ask again"
         yield Risk(f"{member.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
     # Either a majority is sure, or it depends on servers that we could not read, or there is none.
-    if electable and surviving + len(renamed) >= needed:
+    if electable and surviving + len(with_wrong_id) >= needed:
         yield Successor(servers.leader.name, tuple(sorted(electable)), lossless=True)
-    elif surviving + sum(member.name in refused and not member.is_lost for member in voters) >= needed:
-        raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
+    elif surviving + sum(member.name in with_bad_certificate and not member.is_lost for member in voters) >= needed:
+        unasked = ", ".join(sorted(with_bad_certificate))
+        raise ConnectionError(f"{unasked} cannot be asked without a valid certificate")
     elif surviving + sum(not member.is_healthy for member in unnamed) >= needed:
         grant = f'list them in a platform file, or allow `path "{AUTOPILOT_PATH}" {{ capabilities = ["read"] }}`'
         raise NotChecked("it depends on voters that are not listed", grant)
     else:
         why = f"the leader's failure would leave {surviving} of {len(voters) + 1} voters, which is no quorum"
-        idle = ", ".join(member.name or member.id for member in members if not member.votes)
-        yield Finding(why + (idle and f" (without a vote: {idle})"), _fix_for_dead_voters(servers, voters, surviving))
+        non_voters = ", ".join(member.name or member.id for member in members if not member.votes)
+        if non_voters:
+            why += f" (without a vote: {non_voters})"
+        yield Finding(why, _fix_for_dead_voters(servers, voters, surviving))
 
 
-def _survivors(members: list[RaftMember], working: set[str], listed: set[str]) -> tuple[set[str], int]:
+def _survivors(members: list[RaftMember], up_to_date: set[str], listed: set[str]) -> tuple[set[str], int]:
     """Return the names of the voters that may be elected, and how many of them are sure to work.
 
     A member without a name may be one of the listed servers that no member was matched to. If such a server does not
     work, it may be any of the nameless members, so we count one member less.
     """
-    electable = {member.name for member in members if member.votes and member.name in working and not member.is_lost}
+    electable = {member.name for member in members if member.votes and member.name in up_to_date and not member.is_lost}
     unnamed = [member for member in members if not member.name]
     unmatched = listed - {member.name for member in members}
     if len(unnamed) == len(unmatched) and all(member.votes and not member.is_lost for member in unnamed):
-        electable |= unmatched & working  # whichever members they are, they vote
+        electable |= unmatched & up_to_date  # whichever members they are, they vote
         return electable, len(electable)
     healthy = {member.id for member in unnamed if member.votes and member.is_healthy}
-    may_work = len(unnamed) - len(unmatched - working)
+    may_work = len(unnamed) - len(unmatched - up_to_date)
     return electable | healthy, len(electable) + max(0, min(len(healthy), may_work))
 
 
-def _fix_for_dead_voters(servers: Servers, voters: list[RaftMember], left: int) -> str:
+def _fix_for_dead_voters(servers: Servers, voters: list[RaftMember], surviving: int) -> str:
     """Return how to remove dead voters: only those that neither the file nor the leader knows, and if three stay."""
     gone = [member.id for member in voters if member.is_lost and not member.name and not member.has_another_id]
-    if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
+    if not gone or surviving < 2 or not servers.is_healthy or servers.unlisted:
         return ""
     commands = " and ".join(_cli_command(servers, "operator raft remove-peer", "--", each) for each in gone)
     return (
@@ -147,8 +154,10 @@ def _cli_command(servers: Servers, verb: str, *arguments: str) -> str:
     program = "bao" if servers.read(readings.read_health, leader).is_openbao else "vault"
     tls_name = vault.asks(vault.known).host  # empty without TLS
     in_pod = "selector" in servers.entry
-    place = authority("127.0.0.1", leader.own_port or vault.port) if in_pod else authority(leader.address, leader.port)
-    options = [f"-address={'https' if tls_name else 'http'}://{place}"]
+    address = (
+        authority("127.0.0.1", leader.own_port or vault.port) if in_pod else authority(leader.address, leader.port)
+    )
+    options = [f"-address={'https' if tls_name else 'http'}://{address}"]
     if tls_name and (in_pod or tls_name != leader.address):
         options.append(f"-tls-server-name={tls_name}")
     where = f" in the pod {leader.name}" if in_pod else ""
@@ -165,10 +174,10 @@ def _cli_command(servers: Servers, verb: str, *arguments: str) -> str:
     step=Step.REJOIN,
 )
 def auto_unseal(servers: Servers) -> Found:
-    kinds = set(map(seal_type, servers.each(read_seal).values()))
-    for kind in sorted(kinds - {"shamir", "static"}):
-        yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({kind})")
-    if "shamir" in kinds and AFTER_START not in servers.entry:  # that key names a command that can unseal it
+    seal_types = set(map(seal_type, servers.each(read_seal).values()))
+    for seal in sorted(seal_types - {"shamir", "static"}):
+        yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({seal})")
+    if "shamir" in seal_types and AFTER_START not in servers.entry:  # that key names a command that can unseal it
         yield "the seal is shamir"
 
 
@@ -185,13 +194,17 @@ def service(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
     leader = servers.leader
-    entrances = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
-    own = {(server.address, server.port) for server in servers.answers}
-    proxies = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
-    if clients_are_pinned_to(leader, entrances):
+    client_addresses = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
+    server_addresses = {(server.address, server.port) for server in servers.answers}
+    proxies = [
+        replace(leader, name=authority(host, port), address=host, port=port)
+        for host, port in client_addresses
+        if (host, port) not in server_addresses
+    ]
+    if clients_are_pinned_to(leader, client_addresses):
         yield f"the service is the address of {leader.name} itself"
-    elif proxies or not entrances:
-        yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")
+    elif proxies or not client_addresses:
+        yield Assumed(f"the clients' address {'follows a new' if client_addresses else 'leads to the'} leader")
     for proxy, seal in servers.each(readings.read_seal_or_error, proxies).items():
         if isinstance(seal, str):
             yield f"the service {proxy} does not answer ({seal})"
@@ -214,11 +227,13 @@ def audit(servers: Servers) -> Found:
     if not any((device.get("options") or {}).get("file_path") in ("stdout", "discard") for device in devices.values()):
         yield Assumed(f"the standbys can open the audit device {' or '.join(devices)}")
     if len(devices) == 1:
-        [only] = devices
-        yield Finding(f"{only} is the only audit device", servers.if_healthy(_fix_for_single_device(servers, only)))
+        [only_device] = devices
+        yield Finding(
+            f"{only_device} is the only audit device", servers.if_healthy(_fix_for_single_device(servers, only_device))
+        )
 
 
-def _fix_for_single_device(servers: Servers, only: str) -> str:
+def _fix_for_single_device(servers: Servers, only_device: str) -> str:
     """Return the steps for this product. OpenBao refuses the command since 2.4, unless its configuration allows it."""
     health = servers.read(readings.read_health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
@@ -226,9 +241,9 @@ def _fix_for_single_device(servers: Servers, only: str) -> str:
         settings = servers.read(readings.ReadOptionalPath(CONFIGURATION_PATH), servers.leader) or {}
         if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
             return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
-    own = ["-local"] if health.page.get("enterprise") else []  # or else other clusters would get it too
-    path = "-path=second" if only == "spare/" else "-path=spare"
-    return f"{choose}; then run {_cli_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
+    local_option = ["-local"] if health.page.get("enterprise") else []  # or else other clusters would get it too
+    path = "-path=second" if only_device == "spare/" else "-path=spare"
+    return f"{choose}; then run {_cli_command(servers, 'audit enable', *local_option, path, 'file', 'file_path=FILE')}"
 
 
 # The engine applies every rule among this module's variables, in their order.

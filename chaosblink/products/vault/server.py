@@ -53,7 +53,8 @@ class Vault(Server):
     }
     leader_runs_ahead = False
     takes_clock_jumps = True
-    _token = ""
+    _cached_admin_token = ""
+    """The cached result of `admin_token`."""
 
     @classmethod
     def signs(cls) -> Signs:
@@ -77,12 +78,12 @@ class Vault(Server):
         if reply.status == 503:
             return Answer("sealed")
         status = json.loads(reply.body)
-        named = urlsplit(status.get("leader_address") or "")
-        leader = named.hostname or ""
-        sees = known.name_of(cls.name, leader, named.port or 0) if leader else ""  # that server's name
+        leader_url = urlsplit(status.get("leader_address") or "")
+        leader_host = leader_url.hostname or ""
+        leader_name = known.name_of(cls.name, leader_host, leader_url.port or 0) if leader_host else ""
         if status.get("is_self"):
-            return Answer("leader", {cls.name: sees})
-        return Answer("standby", {cls.name: sees}, attached=bool(leader))
+            return Answer("leader", {cls.name: leader_name})
+        return Answer("standby", {cls.name: leader_name}, attached=bool(leader_host))
 
     @classmethod
     def position(cls, ask: Ask, known: Known) -> Position | None:
@@ -103,22 +104,26 @@ class Vault(Server):
                     return replace(answer, attached=True, trouble="")
         return answer
 
-    def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
-        """Return what is wrong with the standbys; `led` maps the leader to them.
+    def replication(self, standbys_by_leader: dict[Instance, list[Instance]]) -> RedundancyFindings:
+        """Return what is wrong with the standbys; `standbys_by_leader` maps the leader to them.
 
         With an administrator, every server must be a voter that Raft's autopilot calls healthy.
         """
         if not self.service.has(ADMIN_TOKEN) and not self.service.has("role_id"):
-            return super().replication(led)
-        [leader] = led
+            return super().replication(standbys_by_leader)
+        [leader] = standbys_by_leader
         try:
             state = self.request(leader, AUTOPILOT_PATH, self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
-            self._token = ""  # it may have expired, so log in again next time
+            self._cached_admin_token = ""  # it may have expired, so log in again next time
             return RedundancyFindings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
-        ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
-        redundancy = _check_voters(state, [ids.get(server.name, server.name) for server in self.instances()])
+        raft_ids_by_name = {
+            self.known.name_of(self.name, *client_address(server)): raft_id for raft_id, server in servers.items()
+        }
+        redundancy = _check_voters(
+            state, [raft_ids_by_name.get(server.name, server.name) for server in self.instances()]
+        )
         return RedundancyFindings([] if redundancy.ok else [redundancy.why], redundancy.why)
 
     def waits(self) -> list[FailoverWait]:
@@ -140,11 +145,11 @@ class Vault(Server):
 
     def admin_token(self, leader: Instance) -> str:
         """Return the administrator's token, after a login with the AppRole if the account has none."""
-        self._token = self._token or self.service.value(ADMIN_TOKEN)
-        if not self._token:
+        self._cached_admin_token = self._cached_admin_token or self.service.value(ADMIN_TOKEN)
+        if not self._cached_admin_token:
             role = json.dumps({name: self.service.value(name) for name in ("role_id", "secret_id")}).encode()
-            self._token = self.request(leader, "auth/approle/login", body=role)["auth"]["client_token"]
-        return self._token
+            self._cached_admin_token = self.request(leader, "auth/approle/login", body=role)["auth"]["client_token"]
+        return self._cached_admin_token
 
     def request(self, server: Instance, path: str, token: str = "", body: bytes | None = None) -> Any:
         """Return a server's JSON; ValueError with the status if it refuses."""

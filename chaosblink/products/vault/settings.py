@@ -1,8 +1,8 @@
 """Lists the settings and states of Vault and OpenBao whose effect on a failover we understand.
 
 Our prediction of a failover must not be wrong because of a setting that we have never heard of. So a setting is either
-*judged* by a conformance rule, or *harmless*. The functions `in_...` return all others, which make the verdict
-inconclusive.
+*judged* by a conformance rule, or *harmless*. The functions `doubts_in_...` return all others, which make the
+verdict inconclusive.
 
 The lists follow `Config.Sanitized`, the Raft backend's options, and the replies of `sys/health` and `sys/seal-status`.
 """

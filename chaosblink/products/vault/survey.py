@@ -33,8 +33,8 @@ def ask_port(door: Door) -> Told | None:
     for scheme in ("http", "https"):
         url = f"{scheme}://{authority(door.address, door.port)}/v1/sys"
         try:
-            with httpx.Client(base_url=url, verify=unverified, timeout=ASK_TIMEOUT_S, trust_env=False) as link:
-                report = _from_answers(link.get("/seal-status").json(), link.get("/leader").json())
+            with httpx.Client(base_url=url, verify=unverified, timeout=ASK_TIMEOUT_S, trust_env=False) as client:
+                report = _from_answers(client.get("/seal-status").json(), client.get("/leader").json())
         except (httpx.HTTPError, LookupError, TypeError, ValueError):
             continue
         if scheme == "http":
@@ -83,17 +83,17 @@ def compare_members(servers: RunningServers) -> Members:
     raft = _get_json(servers, leader, RAFT_PATH, servers.service.value(ADMIN_TOKEN) or servers.service.value("token"))
     if "data" not in raft:
         return Members(unknown=f"allow the token to read {RAFT_PATH}")
-    known = raft["data"]["config"]["servers"]
-    voters = [each for each in known if each["voter"]]
-    non_voters = [name for each in known if not each["voter"] and (name := _name_in_file(each, instances))]
+    raft_servers = raft["data"]["config"]["servers"]
+    voters = [each for each in raft_servers if each["voter"]]
+    non_voters = [name for each in raft_servers if not each["voter"] and (name := _name_in_file(each, instances))]
     if non_voters or len(voters) < len(instances):
-        count = f"only {len(voters)} of {len(known)} servers vote"
+        summary = f"only {len(voters)} of {len(raft_servers)} servers vote"
         if non_voters:
-            count += f", not {', '.join(non_voters)}"
+            summary += f", not {', '.join(non_voters)}"
         remedy = "a non-voter never takes over, so promote it once it is healthy, or leave it out of the file"
-        return Members(problems=[f"{count}; {remedy}"])
-    unnamed = [each["node_id"] for each in voters if not _name_in_file(each, instances)]
-    return Members(unnamed[: len(voters) - len(instances)])
+        return Members(problems=[f"{summary}; {remedy}"])
+    unlisted = [each["node_id"] for each in voters if not _name_in_file(each, instances)]
+    return Members(unlisted[: len(voters) - len(instances)])
 
 
 def _name_in_file(member: dict[str, Any], instances: list[Instance]) -> str:
@@ -104,7 +104,7 @@ def _name_in_file(member: dict[str, Any], instances: list[Instance]) -> str:
 
 
 def _get_json(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
-    usual = servers.asks(servers.known)  # the request for the role, which has the right TLS settings
-    assert isinstance(usual, Http)
+    role_request = servers.asks(servers.known)  # the request for the role, which has the right TLS settings
+    assert isinstance(role_request, Http)
     headers = (("x-vault-token", token),) if token else ()
-    return dict(json.loads(servers.ask(instance, replace(usual, path=f"/v1/{path}", headers=headers)).body))
+    return dict(json.loads(servers.ask(instance, replace(role_request, path=f"/v1/{path}", headers=headers)).body))

@@ -57,12 +57,12 @@ def understood(servers: Servers) -> Found:
     if pages[RAFT_PATH] and pages[HA_STATUS_PATH]:
         yield from _moved_members(pages[RAFT_PATH]["config"]["servers"], pages[HA_STATUS_PATH]["nodes"])
     if pages[CONFIGURATION_PATH]:
-        tolerant = replace(servers, gaps=[])  # a standby's refusal must not keep this rule from passing
-        read = tolerant.each(ReadOptionalPath(CONFIGURATION_PATH), working)
-        if silent := [server.name for server in working if not read.get(server.name)]:
+        ignoring_errors = replace(servers, gaps=[])  # a standby's refusal must not keep this rule from passing
+        configurations = ignoring_errors.each(ReadOptionalPath(CONFIGURATION_PATH), working)
+        if silent := [server.name for server in working if not configurations.get(server.name)]:
             yield Unexamined(f"the configuration of {', '.join(silent)}, which only a leader shows")
         yield from _unusual_settings(
-            {server_name: vault_settings.flatten(page) for server_name, page in read.items() if page}
+            {server_name: vault_settings.flatten(page) for server_name, page in configurations.items() if page}
         )
 
 

@@ -1,9 +1,9 @@
 """Our own writers for Vault. During a fault, they create KV v2 secrets with unique names, as a Jepsen client would.
 
-A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
-After an error, `verdict` decides between `fail`, if nothing can have been stored, and `unknown`. A *way* is the route
-to one of the hosts that the user has listed for clients. `HostSearch` stays with a way until it fails, and `Kept` is a
-pool of connections. The run's `Spec` has the servers' addresses and the accounts.
+A *path* is one such client. The engine calls `open` once, `operate` for each attempt, and `close` at the end. After an
+error, `verdict` decides between `fail`, if nothing can have been stored, and `unknown`.
+
+If the user lists several hosts for their clients, a writer stays with one until it fails (`HostSearch`).
 """
 
 from __future__ import annotations
@@ -26,35 +26,14 @@ from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
 from chaosblink.instances import authority, split_hosts
 from chaosblink.platforms.file import rotation
+from chaosblink.products.vault.errors import ErrorStatus, proves_no_write, short_reason
 from chaosblink.products.vault.route import VaultRoute
 
-STATUSES = {
-    400: "malformed: refused",
-    403: "permission denied or token gone: refused by the policy check before the backend saw it",
-    404: "no such mount: refused",
-    405: "operation not supported: refused",
-    412: "the standby has not caught up yet: refused",
-    413: "too large: refused",
-    429: "over a rate quota: refused",
-}
-"""HTTP status and why nothing was written (Vault API, "HTTP status codes").
-
-5xx is deliberately missing. After a 500, the next leader may still commit the write's Raft entry, which a leader
-appended before it stepped down. With 502 to 504, a proxy may have lost the answer.
-"""
 SECRET_BODY = b'{"data":{"chaos":"1"}}'
 CREATE_ONLY_BODY = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
 """The same secret in the form that an engine with `cas_required` accepts too."""
 HEALTH_TIMEOUT = aiohttp.ClientTimeout(total=2)
 """How long a Vault server may take to say whether it leads."""
-
-
-class ErrorStatus(Exception):
-    """Vault answered with a status other than 2xx."""
-
-    def __init__(self, status: int) -> None:
-        super().__init__(f"http-{status}")
-        self.status = status
 
 
 def _server_message(body: bytes) -> str:
@@ -63,24 +42,6 @@ def _server_message(body: bytes) -> str:
         return "; ".join(json.loads(body)["errors"])
     except (ValueError, LookupError, TypeError):
         return ""
-
-
-def proves_no_write(error: BaseException) -> bool:
-    """Whether an error proves that the write did not and will not happen."""
-    return isinstance(error, ErrorStatus) and error.status in STATUSES
-
-
-def short_reason(error: BaseException) -> str:
-    """Return a short name: the status, or what happened to the connection."""
-    if isinstance(error, ErrorStatus):
-        return str(error)
-    if isinstance(error, TimeoutError):
-        return "deadline"
-    if isinstance(error, aiohttp.ClientConnectorError):
-        return "refused" if isinstance(error.os_error, ConnectionRefusedError) else "connect-failed"
-    if isinstance(error, aiohttp.ServerDisconnectedError | aiohttp.ClientOSError | ConnectionResetError):
-        return "connection-lost"
-    return type(error).__name__
 
 
 def secrets_folder(run: str) -> str:
@@ -97,7 +58,7 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
     if route.token_file:
         return read_secret_file(route.token_file)
     async with client.post(
-        api_url(route, "auth/approle/login"), json=route.role(), **_tls_name_option(route)
+        api_url(route, "auth/approle/login"), json=route.approle_credentials(), **_tls_name_option(route)
     ) as answer:
         if answer.status != 200:
             raise ErrorStatus(answer.status)
@@ -109,11 +70,11 @@ def newer_token(route: VaultRoute, refused: str) -> str:
     return rotation.reload_secret(route.token_file, refused, str.strip)
 
 
-def api_url(route: VaultRoute, path: str, port: int = 0) -> str:
+def api_url(route: VaultRoute, api_path: str, port: int = 0) -> str:
     """Return the URL of an API path under the route's host name, at the route's port unless another is given."""
     # aiohttp connects to an address in a URL without asking its resolver
     host = route.address if dns_cache.is_ip_address(route.host) and "," not in route.address else route.host
-    return f"{'https' if route.ca_file else 'http'}://{authority(host, port or route.port)}/v1/{path}"
+    return f"{'https' if route.ca_file else 'http'}://{authority(host, port or route.port)}/v1/{api_path}"
 
 
 def _tls_name_option(route: VaultRoute) -> dict[str, Any]:
@@ -130,56 +91,58 @@ class VaultPath:
         """ValueError when the spec has no route to Vault."""
         self._spec = spec
         self._route = VaultRoute.of(spec)
-        self._content = SECRET_BODY if spec.states("vault", "may_overwrite") else CREATE_ONLY_BODY
-        self._fresh = path.path.endswith("/fresh")
-        self._limit = path.connections
+        self._body = SECRET_BODY if spec.states("vault", "may_overwrite") else CREATE_ONLY_BODY
+        self._connects_for_each_write = path.path.endswith("/fresh")
+        self._max_connections = path.connections
         self._folder = f"{self._route.mount}/data/{secrets_folder(spec.run)}/"
         self._token = ""
-        self._search = HostSearch(self._route.ways())
-        self._clients: dict[VaultRoute, aiohttp.ClientSession] = {}
+        self._host_search = HostSearch(self._route.host_routes())
+        self._sessions: dict[VaultRoute, aiohttp.ClientSession] = {}
         dns_cache.preload(*(host for host, _ in split_hosts(self._route.address)))
 
     async def open(self) -> None:
         """Log in once, because a token survives a change of leader."""
         # no limit for fresh connections: every due operation opens one while older ones hang
-        limit = 0 if self._fresh else self._limit
-        self._clients = {way: self._session(way.address, limit) for way in self._search.order()}
+        limit = 0 if self._connects_for_each_write else self._max_connections
+        self._sessions = {
+            host_route: self._new_session(host_route.address, limit) for host_route in self._host_search.order()
+        }
         while not self._token:
-            way = self._search.order()[0]
+            host_route = self._host_search.order()[0]
             try:
-                self._token = await log_in(self._clients[way], way)
+                self._token = await log_in(self._sessions[host_route], host_route)
             except (aiohttp.ClientError, ErrorStatus, OSError):
                 await asyncio.sleep(0.5)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write the attempt's id as a new secret. Uses POST, because aiohttp repeats a PUT by itself."""
-        if not self._clients or not self._token:
+        if not self._sessions or not self._token:
             raise Refused("no-token")
-        way = self._search.order()[0]
-        with self._search.trying(way):
-            await self._write(self._clients[way], attempt, way)
+        host_route = self._host_search.order()[0]
+        with self._host_search.trying(host_route):
+            await self._write(self._sessions[host_route], attempt, host_route)
 
-    def _session(self, address: str, limit: int) -> aiohttp.ClientSession:
+    def _new_session(self, address: str, limit: int) -> aiohttp.ClientSession:
         context = context_trusting(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
-        return session(address, context, limit, self._fresh)
+        return session(address, context, limit, self._connects_for_each_write)
 
     async def _write(
-        self, client: aiohttp.ClientSession, attempt: Attempt, way: VaultRoute, direct: bool = False
+        self, client: aiohttp.ClientSession, attempt: Attempt, host_route: VaultRoute, no_forwarding: bool = False
     ) -> None:
-        """Write through the service, or `direct` at one server, which must not pass the write on."""
-        headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if direct else {})
+        """Write one secret. With `no_forwarding`, a standby refuses it instead of passing it on to the leader."""
+        headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if no_forwarding else {})
         async with client.post(
-            api_url(way, self._folder + attempt.id),
-            data=self._content,
+            api_url(host_route, self._folder + attempt.id),
+            data=self._body,
             headers=headers,
-            allow_redirects=not direct,
-            **_tls_name_option(way),
+            allow_redirects=not no_forwarding,
+            **_tls_name_option(host_route),
             trace_request_ctx=attempt,  # the session notes in it when the request is sent
         ) as answer:
             body = await answer.read()
             if answer.status == 403 and (newer := newer_token(self._route, headers["X-Vault-Token"])):
                 self._token = newer  # the user has rotated it, and a 403 proves that nothing was written
-                await self._write(client, attempt, way, direct)
+                await self._write(client, attempt, host_route, no_forwarding)
                 return
             if not 200 <= answer.status < 300:
                 attempt.said = quotes.without_secrets(_server_message(body), [headers.get("X-Vault-Token", "")])
@@ -188,7 +151,7 @@ class VaultPath:
 
     async def close(self) -> None:
         """Close every connection."""
-        for client in self._clients.values():
+        for client in self._sessions.values():
             await client.close()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
@@ -201,39 +164,39 @@ class DirectVault(VaultPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._kept = Pool(self._find_leader, path.connections, RECONNECT_AFTER_S, full=True)
+        self._pool = Pool(self._find_leader, path.connections, RECONNECT_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write the attempt's id as a new secret, and search for the leader again after any error."""
         if not self._token:
             raise Refused("no-token")
-        client, way = await self._kept.take()
+        client, host_route = await self._pool.take()
         try:
-            await self._write(client, attempt, way, direct=True)
+            await self._write(client, attempt, host_route, no_forwarding=True)
         except BaseException:
-            self._kept.drop()
+            self._pool.drop()
             await client.close()
             raise
-        self._kept.give((client, way))
+        self._pool.give((client, host_route))
 
     async def close(self) -> None:
         """Close every connection."""
-        for client, _ in self._kept.take_all_idle():
+        for client, _ in self._pool.take_all_idle():
             await client.close()
         await super().close()
 
     async def _find_leader(self) -> tuple[aiohttp.ClientSession, VaultRoute]:
         """Return an open session at the server that says it leads, and the route to it."""
         for server in self._spec.instances_of("vault"):
-            way = self._route.at(server.address, server.port)
-            async with contextlib.AsyncExitStack() as unused:
-                client = await unused.enter_async_context(self._session(server.address, limit=1))
+            host_route = self._route.to_host(server.address, server.port)
+            async with contextlib.AsyncExitStack() as closing_on_exit:
+                client = await closing_on_exit.enter_async_context(self._new_session(server.address, limit=1))
                 with contextlib.suppress(aiohttp.ClientError, OSError):
                     async with client.get(
-                        api_url(way, "sys/health"), timeout=HEALTH_TIMEOUT, **_tls_name_option(way)
+                        api_url(host_route, "sys/health"), timeout=HEALTH_TIMEOUT, **_tls_name_option(host_route)
                     ) as answer:
                         await answer.read()
                     if answer.status == 200:  # only the leader's health is 200
-                        unused.pop_all()  # keeps this session open
-                        return client, way
+                        closing_on_exit.pop_all()  # keeps this session open
+                        return client, host_route
         raise Refused("no-leader")

@@ -12,7 +12,7 @@ import pytest
 
 from chaosblink.clients.connections import Attempt
 from chaosblink.judgement.checkers import sessions
-from chaosblink.products.identity import login_ledger, openid, trial
+from chaosblink.products.identity import login_ledger, openid, openid_steps, trial
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.sessions import OpenIdSessions
@@ -63,7 +63,7 @@ def test_our_logins_stay_below_a_limit_and_leave_nothing(provider, route, watche
     probe(route, 20, lambda: len(provider.sessions) <= 3)  # a run also leaves time between its logins
     assert kept(watched) == "ok"
     assert (provider.sessions, openid.end_remaining(route)) == ({}, [])
-    assert watched.via == openid.VIA_PASSWORD_GRANT
+    assert watched.via == openid_steps.VIA_PASSWORD_GRANT
 
 
 @pytest.mark.parametrize(("most", "revokes"), [(1, True), (5, False)])

@@ -9,7 +9,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance
 from chaosblink.platforms.file import platform_file
 from chaosblink.products.postgresql import applications as postgresql
-from chaosblink.products.redis import store as redis
+from chaosblink.products.redis import applications as redis
 from chaosblink.system.text_files import FileError
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import written

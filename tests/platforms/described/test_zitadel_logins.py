@@ -14,7 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes import file_objects
 from chaosblink.platforms.kubernetes.api import api_for_context
-from chaosblink.products.identity import login, login_forms, openid, trial
+from chaosblink.products.identity import login, login_forms, openid_steps, trial
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
@@ -140,7 +140,7 @@ def test_a_refusal_is_quoted_with_its_remedy(zitadel, check, told, account, said
         (9, {"through": login_forms.VIA_FORMS}, True),
         (1, {"through": login.VIA_SESSION_API}, True),
         (10, {"through": login_forms.VIA_FORMS}, False),
-        (1, {"through": openid.VIA_PASSWORD_GRANT}, False),
+        (1, {"through": openid_steps.VIA_PASSWORD_GRANT}, False),
         (1, {}, False),
     ],
 )

@@ -26,7 +26,7 @@ from chaosblink.instances import Service
 from chaosblink.platforms.file import platform_file
 from chaosblink.products.postgresql import apis
 from chaosblink.products.postgresql import discovery as postgresql
-from chaosblink.products.redis.store import sentinel_client
+from chaosblink.products.redis.applications import sentinel_client
 from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
@@ -313,7 +313,7 @@ def test_plain_http_names_no_members_whose_names_are_checked(monkeypatch, caller
         facts = "", "", False, "", HERE, HERE, 1, own, "app", True, None, True
         assert (
             bool(
-                postgresql._members_from_patroni(login, postgresql._ServerReport(Member("", HERE, own), [], [], *facts))
+                postgresql._members_from_patroni(login, postgresql.ServerReport(Member("", HERE, own), [], [], *facts))
             )
             is is_asked
         )

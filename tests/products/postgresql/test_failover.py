@@ -8,7 +8,7 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Service
 from chaosblink.products.postgresql import apis
 from chaosblink.products.postgresql.description import PostgresqlEntry
-from chaosblink.products.postgresql.failover import takeover
+from chaosblink.products.postgresql.failover import hba
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from tests.support.servers.provider import serving
 
@@ -18,8 +18,8 @@ from tests.support.servers.provider import serving
     [("", 0, 0), ("*", 1, 2), ("DB2, db9", 1, 1), ('any 2 (db2, "a, b")', 2, 2), ("3(db1)", 3, 0)],
 )
 def test_synchronous_standby_names(setting, needed, count):
-    found = StandbyNames.of(setting)
-    assert (found.needed, found.count(["db2", "a, b"])) == (needed, count)
+    found = StandbyNames.parse(setting)
+    assert (found.needed, found.count_matching(["db2", "a, b"])) == (needed, count)
 
 
 def line(database="replication", user="all", address="127.0.1.0", method="md5"):
@@ -37,7 +37,7 @@ def line(database="replication", user="all", address="127.0.1.0", method="md5"):
     ],
 )
 def test_the_first_matching_replication_line_decides(lines, admits):
-    assert takeover.hba_may_admit(lines, "copier", "127.0.1.5") == admits
+    assert hba.hba_may_admit(lines, "copier", "127.0.1.5") == admits
 
 
 def test_patronis_login_is_sent_only_when_it_is_asked_for():
@@ -47,7 +47,7 @@ def test_patronis_login_is_sent_only_when_it_is_asked_for():
 
     sent, account = [], Service(settings={"patroni_username": "a", "patroni_password": "b"})
     with serving(answer) as port:
-        at = apis.Address.of(f"127.0.0.1:{port}")
+        at = apis.Address.parse(f"127.0.0.1:{port}")
         assert apis.fetch_json(account, "patroni", at, "/config") == {"/config": {"ttl": 30}}
         assert sent == [None, "Basic YTpi"]
         with pytest.raises(NotChecked, match="refuses the login"):

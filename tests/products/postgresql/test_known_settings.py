@@ -36,7 +36,7 @@ def names(found):
     ],
 )
 def test_only_the_harmless_value_is_understood(table, name, harmless, other):
-    assert (names(table.others({name: harmless})), names(table.others({name: other}))) == ([], [name])
+    assert (names(table.not_understood({name: harmless})), names(table.not_understood({name: other}))) == ([], [name])
 
 
 def test_patronis_ways_to_copy_a_server_may_have_any_name():

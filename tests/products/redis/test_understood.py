@@ -96,7 +96,7 @@ def test_the_sentinels_of_valkey_9_0_0_need_one_more_right(tmp_path, monkeypatch
 
     def of_that_version(component, server):
         views = watched(component, server)
-        views["mymaster"].own["valkey_version"] = "9.0.0"
+        views["mymaster"].own_info["valkey_version"] = "9.0.0"
         return views
 
     watched = failover.read_views

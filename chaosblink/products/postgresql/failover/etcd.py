@@ -29,7 +29,7 @@ from chaosblink.products.postgresql.apis import (
     fetch_json,
     run_on_server,
 )
-from chaosblink.products.postgresql.failover.takeover import is_loopback, is_machine_of
+from chaosblink.products.postgresql.failover.hosts import is_loopback, is_machine_of
 from chaosblink.products.postgresql.readings import Row
 from chaosblink.products.postgresql.server import Postgresql
 
@@ -70,7 +70,7 @@ def check_quorum(servers: Servers) -> Found:
         return
     voters = servers.read(_read_voters, servers.leader)
     needed = len(voters) // 2 + 1
-    down = "".join(f", and {voter.name} is down" for voter in voters if voter.is_healthy is False)
+    down_note = "".join(f", and {voter.name} is down" for voter in voters if voter.is_healthy is False)
     for server in sorted(servers.answers, key=lambda server: server == servers.leader):  # the primary comes last
         surviving = [
             voter
@@ -79,7 +79,8 @@ def check_quorum(servers: Servers) -> Found:
         ]
         if len(surviving) < needed:
             why = (
-                f"etcd needs {needed} of {len(voters)} members{down}, but {len(surviving)} would outlive {server.name}"
+                f"etcd needs {needed} of {len(voters)} members{down_note}, "
+                f"but {len(surviving)} would outlive {server.name}"
             )
             yield why if server == servers.leader else Risk(why)
         elif server == servers.leader and sum(bool(voter.is_healthy) for voter in surviving) < needed:
@@ -122,15 +123,15 @@ def _read_voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     if (
         not service.has("etcd")
         and _where_servers_run(servers) == CONTAINERS
-        and (found := _voters_seen_by_primary(servers, leader))
+        and (voters := _voters_seen_by_primary(servers, leader))
     ):
-        return found
-    usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
+        return voters
+    usual_addresses = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
     with ThreadPoolExecutor(9) as pool:
-        for at, listing in _member_lists(service, pool, usual):
+        for address, listing in _member_lists(service, pool, usual_addresses):
             if members := [each for each in listing.get("members", ()) if not each.get("isLearner")]:
                 return list(
-                    pool.map(partial(_ask_for_health, service, at, listing["header"].get("member_id")), members)
+                    pool.map(partial(_ask_for_health, service, address, listing["header"].get("member_id")), members)
                 )
     if service.has("etcd"):
         how = "check that address; if etcd demands a client certificate, add etcd_cert and etcd_key to the account"
@@ -139,15 +140,19 @@ def _read_voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     raise NotChecked("no etcd was found", f"{how}; with another store, turn this rule off")
 
 
-def _member_lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
+def _member_lists(
+    service: Service, pool: ThreadPoolExecutor, usual_addresses: list[Address]
+) -> Iterator[tuple[Address, Row]]:
     """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
     try:
-        yield from pool.map(partial(_ask_for_members, service), configured_addresses(service, "etcd") or usual)
+        yield from pool.map(
+            partial(_ask_for_members, service), configured_addresses(service, "etcd") or usual_addresses
+        )
     except EtcdNeedsLogin as refusal:
         if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
             raise
         with suppress(httpx.HTTPError):
-            yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS_PATH)
+            yield refusal.address, ask_etcd_as_user(service, refusal.address, _MEMBERS_PATH)
 
 
 def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Voter]:
@@ -156,43 +161,43 @@ def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Vote
     The result is empty if one is on the loopback, which may be this container or one that shares its network.
     """
     with suppress(ValueError):
-        asked, members = json.loads(
+        asked_host, members = json.loads(
             run_on_server(servers.target, leader, "python3", "-c", _PRINT_VOTERS_SCRIPT, str(_PORT), _MEMBERS_PATH)
         )
-        found = [_as_voter(each, asked, is_healthy) for each, is_healthy in members]
-        return [] if any(is_loopback(voter.host) for voter in found) else found
+        voters = [_as_voter(each, asked_host, is_healthy) for each, is_healthy in members]
+        return [] if any(is_loopback(voter.host) for voter in voters) else voters
     return []
 
 
-def _ask_for_members(service: Service, at: Address) -> tuple[Address, Row]:
+def _ask_for_members(service: Service, address: Address) -> tuple[Address, Row]:
     with suppress(httpx.HTTPError):
-        return at, fetch_json(service, "etcd", at, _MEMBERS_PATH, method="POST")[_MEMBERS_PATH]
-    return at, {}
+        return address, fetch_json(service, "etcd", address, _MEMBERS_PATH, method="POST")[_MEMBERS_PATH]
+    return address, {}
 
 
-def _as_voter(member: Row, asked: str, is_healthy: bool | None) -> _Voter:
-    """Return a member as a voter. A lone member often calls itself localhost, which then means the `asked` host."""
-    peer = Address.of(member["peerURLs"][0]).host
-    host = asked if is_loopback(peer) else peer
+def _as_voter(member: Row, asked_host: str, is_healthy: bool | None) -> _Voter:
+    """Return a member as a voter. A lone member often calls itself localhost, which then means the `asked_host`."""
+    peer = Address.parse(member["peerURLs"][0]).host
+    host = asked_host if is_loopback(peer) else peer
     return _Voter(member.get("name", host), host, is_healthy)
 
 
-def _ask_for_health(service: Service, asked: Address, asked_id: str, member: Row) -> _Voter:
+def _ask_for_health(service: Service, listed_by: Address, listed_by_id: str, member: Row) -> _Voter:
     """Ask a member for its health.
 
     The member that gave us the list may be behind a forwarded port, so its working address is used again. One that has
     never started has no address for clients.
     """
-    unhealthy = _as_voter(member, asked.host, is_healthy=False)
+    unhealthy = _as_voter(member, listed_by.host, is_healthy=False)
     if not member.get("clientURLs"):
         return unhealthy
-    announced = Address.of(member["clientURLs"][0])
+    announced = Address.parse(member["clientURLs"][0])
     listens_on_loopback = is_loopback(announced.host)
-    at = replace(announced, host=unhealthy.host) if listens_on_loopback else announced
-    if member["ID"] == asked_id:
-        at = asked
+    address = replace(announced, host=unhealthy.host) if listens_on_loopback else announced
+    if member["ID"] == listed_by_id:
+        address = listed_by
     try:
-        page = fetch_json(service, "etcd", at, "/health")["/health"]
+        page = fetch_json(service, "etcd", address, "/health")["/health"]
     except httpx.HTTPError as error:
         # A member that listens only on its loopback refuses us even if it is healthy.
         is_down = "refused" in str(error) and not listens_on_loopback

@@ -25,26 +25,26 @@ _DELAYS_FAILOVER = "it can delay a failover for minutes"
 class SettingsTable:
     """The understood settings of one program."""
 
-    names: str
+    always_understood: str
     """Those that are judged or harmless with any value, separated by spaces."""
-    within: Mapping[str, tuple[float, float, str]] = field(default_factory=dict)
+    harmless_ranges: Mapping[str, tuple[float, float, str]] = field(default_factory=dict)
     """Numbers that are harmless within a range, and what they can do outside it."""
-    only: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    harmless_patterns: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """The harmless values as a pattern, and what another can do."""
 
-    def others(self, settings: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
+    def not_understood(self, settings: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
         """Yield those of the `settings` that are not understood. One that is empty or false is at its default."""
         for name, value in settings.items():
-            if name in self.names.split() or not value:
+            if name in self.always_understood.split() or not value:
                 continue
             text = str(value).lower()
-            if name in self.within:
-                least, most, why = self.within[name]
+            if name in self.harmless_ranges:
+                least, most, why = self.harmless_ranges[name]
                 is_number = re.fullmatch(r"-?\d{1,18}(\.\d+)?", text)
                 if not (is_number and least <= float(text) <= most):
                     yield NotUnderstood(name, server, why)
-            elif name in self.only:
-                harmless, why = self.only[name]
+            elif name in self.harmless_patterns:
+                harmless, why = self.harmless_patterns[name]
                 if not re.fullmatch(harmless, text):
                     yield NotUnderstood(name, server, why)
             else:
@@ -76,13 +76,13 @@ POSTGRESQL = SettingsTable(
     "wal_receiver_create_temp_slot max_slot_wal_keep_size idle_replication_slot_timeout synchronized_standby_slots "
     "synchronize_seqscans log_replication_commands session_replication_role max_logical_replication_workers "
     "max_active_replication_origins debug_logical_replication_streaming",
-    within={
+    harmless_ranges={
         "max_standby_streaming_delay": _BLOCKS_REPLAY,
         "max_standby_archive_delay": _BLOCKS_REPLAY,
         "wal_retrieve_retry_interval": (0, 1000 * _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER),
         "wal_receiver_status_interval": (1, float("inf"), "without its replies, synchronous commits hang"),
     },
-    only={
+    harmless_patterns={
         "recovery_target_timeline": ("latest", "that standby may not follow a new primary"),
         "restore_command": (_USUAL_RESTORE_COMMAND, "a promotion waits for it"),
         "recovery_end_command": ("", "a promotion waits for it"),
@@ -98,9 +98,9 @@ PATRONI_DYNAMIC = SettingsTable(
     "slots permanent_slots permanent_replication_slots ignore_slots member_slots_ttl "
     # often misplaced here, where Patroni ignores them
     "initdb method users post_init post_bootstrap pg_hba parameters use_pg_rewind use_slots",
-    within=dict.fromkeys(("ttl", "loop_wait", "retry_timeout"), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER))
+    harmless_ranges=dict.fromkeys(("ttl", "loop_wait", "retry_timeout"), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER))
     | dict.fromkeys(("primary_start_timeout", "master_start_timeout"), (0, 300, _DELAYS_FAILOVER)),
-    only={"standby_cluster": ("", "Patroni then demotes its leader")},
+    harmless_patterns={"standby_cluster": ("", "Patroni then demotes its leader")},
 )
 PATRONI_POSTGRESQL = SettingsTable(
     # judged, some of them through the running server
@@ -110,7 +110,7 @@ PATRONI_POSTGRESQL = SettingsTable(
     "name scope authentication superuser replication database data_dir config_dir config_base_name bin_dir bin_name "
     "pgpass pg_ident pg_hosts krbsrvname proxy_address use_unix_socket use_unix_socket_repl use_slots pg_ctl_timeout "
     "create_replica_methods create_replica_method basebackup",
-    only={
+    harmless_patterns={
         "pre_promote": ("", "that script can refuse a promotion"),
         "before_stop": ("", "that script can keep an old primary running"),
     },
@@ -123,7 +123,7 @@ PATRONI_STATUS = SettingsTable(
     # harmless
     "patroni scope server_version database_system_identifier latest_end_lsn pending_restart pending_restart_reason "
     "scheduled_restart logger_queue_size logger_records_lost",
-    only={
+    harmless_patterns={
         "state": ("running", "Patroni may leave that server out"),
         "cluster_unlocked": ("", "Patroni sees no leader"),
         "failsafe_mode_is_active": ("", "the primary does not reach Patroni's store"),
@@ -155,8 +155,8 @@ REPMGR = SettingsTable(
     "pg_backupapi_remote_ssh_command rsync_options ssh_options shutdown_check_timeout standby_reconnect_timeout "
     "wal_receive_check_timeout node_rejoin_timeout archive_ready_warning archive_ready_critical "
     "replication_lag_warning replication_lag_critical repmgrd_service_start_command repmgrd_service_stop_command",
-    within=dict.fromkeys(_REPMGR_WAITS.split(), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER)),
-    only={
+    harmless_ranges=dict.fromkeys(_REPMGR_WAITS.split(), (0, _LONGEST_USUAL_WAIT_S, _DELAYS_FAILOVER)),
+    harmless_patterns={
         "connection_check_type": ("ping|connection", "a query hangs if the primary freezes"),
         "connection_check_query": ("select 1", "it decides whether the primary is alive"),
         "child_nodes_disconnect_command": ("", "that script may stop a new primary that has few standbys"),
@@ -167,7 +167,7 @@ REPMGR = SettingsTable(
 
 def doubts_in_repmgr_conf(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
     """Yield what is not understood in a repmgr.conf."""
-    yield from REPMGR.others(conf, server)
+    yield from REPMGR.not_understood(conf, server)
     attempts = conf.get("reconnect_attempts", "6")  # repmgr's defaults
     apart_s = conf.get("reconnect_interval", "10")
     if not attempts.isdecimal() or (apart_s.isdecimal() and (int(attempts) - 1) * int(apart_s) > _LONGEST_USUAL_WAIT_S):
@@ -182,4 +182,4 @@ def doubts_in_patroni_section(section: Mapping[str, Any], server: str = "") -> I
     methods = section.get("create_replica_methods") or section.get("create_replica_method") or ()
     copies = {name for name, value in section.items() if isinstance(value, dict) and "command" in value}
     rest = {name: value for name, value in section.items() if name not in copies and name not in methods}
-    return PATRONI_POSTGRESQL.others(rest, server)
+    return PATRONI_POSTGRESQL.not_understood(rest, server)

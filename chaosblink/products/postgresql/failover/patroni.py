@@ -2,10 +2,10 @@
 
 It repeats the tests of `is_healthiest_node` in ha.py of Patroni 3.0 and 4.1 on what the members' REST APIs show. The
 conformance rules call the public methods. A `Finding` is a reason with an optional fix, a `Risk` is one that the next
-failover survives, and `NotChecked` means that we cannot tell. `Assumed`, `Unexamined` and `NotUnderstood` are caveats.
+failover survives, and `NotChecked` means that we cannot tell. Anything else that is yielded is a caveat.
 
 The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
-and `candidates` (the standbys without an `objection`). `servers.answers` has every server that the user has listed.
+and `candidates` (the standbys for which `why_not_eligible` is None). `servers.answers` has every listed server.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from chaosblink.instances import Instance
 from chaosblink.products.postgresql.apis import Address, PatroniReader, configured_addresses
 from chaosblink.products.postgresql.description import PATRONI, SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import etcd, known
+from chaosblink.products.postgresql.failover.hosts import is_loopback, runs_on
 from chaosblink.products.postgresql.failover.rewind import (
     COPIES_IF_DIVERGED,
     COPIES_IF_REWIND_FAILS,
@@ -31,13 +32,7 @@ from chaosblink.products.postgresql.failover.rewind import (
     read_patroni_file,
 )
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.failover.takeover import (
-    MAX_CAUGHT_UP_LAG_BYTES,
-    Manager,
-    has_stalled,
-    is_loopback,
-    runs_on,
-)
+from chaosblink.products.postgresql.failover.takeover import MAX_CAUGHT_UP_LAG_BYTES, Manager, has_stalled
 from chaosblink.products.postgresql.manager_defaults import PATRONI_DEFAULTS, PATRONI_PORT
 from chaosblink.products.postgresql.readings import NEEDS_ADMINISTRATOR, Row, answering_servers
 
@@ -64,30 +59,30 @@ class Patroni(Manager):
         with_patroni = [server for server in answering_servers(self.servers) if self.state(server).manager]
         configured = configured_addresses(self.servers.component.service, "patroni_api")
         pages: dict[Instance, Row] = {}
-        for at in configured or [Address(PATRONI_PORT)]:
-            asked = with_patroni[:1] if at.host else with_patroni  # a bare port is tried on every server
-            pages |= self._read(PatroniReader(at, is_a_guess=not configured), asked)
+        for address in configured or [Address(PATRONI_PORT)]:
+            asked = with_patroni[:1] if address.host else with_patroni  # a bare port is tried on every server
+            pages |= self._read_pages(PatroniReader(address, is_a_guess=not configured), asked)
         if not pages:
             read_errors = self.servers.gaps
             raise read_errors[0] if read_errors else NotChecked("Patroni's API does not answer", _NAME_THE_API_FIX)
         members = next(iter(pages.values()))["/cluster"].get("members", [])
         for server in with_patroni:
             if server not in pages and (url := self._find_member(members, server).get("api_url")):
-                at = Address.of(url)
-                if is_loopback(at.host):
-                    at = replace(at, host="")  # that is the server's loopback, not ours
-                pages |= self._read(PatroniReader(at), [server])
+                address = Address.parse(url)
+                if is_loopback(address.host):
+                    address = replace(address, host="")  # that is the server's loopback, not ours
+                pages |= self._read_pages(PatroniReader(address), [server])
         return pages
 
-    def _read(self, reader: PatroniReader, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
+    def _read_pages(self, reader: PatroniReader, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
         """Return the pages by server. They are matched by start time, so that another cluster's API never counts."""
-        by_start_time = {self.state(server).own["started"]: server for server in answering_servers(self.servers)}
-        found = {}
+        by_start_time = {self.state(server).session["started"]: server for server in answering_servers(self.servers)}
+        pages_by_server = {}
         for pages in self.servers.each(reader, asked).values():
             with suppress(KeyError, ValueError, TypeError):
                 started = datetime.fromisoformat(pages["/patroni"]["postmaster_start_time"])
-                found[by_start_time[started]] = pages
-        return found
+                pages_by_server[by_start_time[started]] = pages
+        return pages_by_server
 
     def _status(self, server: Instance) -> Row:
         """Return a server's page `/patroni`; NotChecked if its API has not answered."""
@@ -105,7 +100,7 @@ class Patroni(Manager):
         try:
             return next(iter(self._pages.values()))["/config"]
         except NotChecked:
-            if copy := self.state(self.servers.leader).patroni_file:
+            if copy := self.state(self.servers.leader).patroni_dynamic_json:
                 return dict(json.loads(copy))
             raise
 
@@ -127,19 +122,19 @@ class Patroni(Manager):
         name = self._status(server)["patroni"].get("name", "") if server in self._pages else ""
         return self._find_member(self._members, server, name)
 
-    def _is_at_least(self, server: Instance, *version: int) -> bool:
+    def _has_version(self, server: Instance, *version: int) -> bool:
         return tuple(map(int, re.findall(r"\d+", self._status(server)["patroni"]["version"]))) >= version
 
     @property
-    def _is_quorum(self) -> bool:
+    def _is_quorum_mode(self) -> bool:
         is_configured = str(self._config.get("synchronous_mode")).lower() == "quorum"
-        return is_configured and self._is_at_least(next(iter(self._pages)), 4)  # Patroni 4 introduced that mode
+        return is_configured and self._has_version(next(iter(self._pages)), 4)  # Patroni 4 introduced that mode
 
     @property
-    def _is_synchronous(self) -> bool:
-        return _is_on(self._config.get("synchronous_mode")) or self._is_quorum
+    def _is_synchronous_mode(self) -> bool:
+        return _is_on(self._config.get("synchronous_mode")) or self._is_quorum_mode
 
-    def watching(self) -> Found:
+    def check_watching(self) -> Found:
         """Yield what keeps Patroni from acting when the primary is lost."""
         for server in answering_servers(self.servers):
             if not self.state(server).manager:
@@ -147,16 +142,16 @@ class Patroni(Manager):
                     f"Patroni has no session on {server.name}", "start Patroni there, which may restart PostgreSQL"
                 )
         if _is_on(self._config.get("pause")):
-            yield Finding("Patroni is paused", self.servers.if_healthy(self._to_resume()))
+            yield Finding("Patroni is paused", self.servers.if_healthy(self._how_to_resume()))
 
-    def _to_resume(self) -> str:
+    def _how_to_resume(self) -> str:
         """Return how to end a pause. That is safe only if the primary has the key, or Patroni will demote it."""
         with suppress(NotChecked, LookupError):
             if self._member(self.servers.leader).get("role") == "leader":
-                return f"when the maintenance is over, {self._patronictl('resume')}"
+                return f"when the maintenance is over, {self._patronictl_step('resume')}"
         return "resume it only when Patroni lists the primary as its leader, or it will demote that server"
 
-    def _patronictl(self, verb: str, *options: str) -> str:
+    def _patronictl_step(self, verb: str, *options: str) -> str:
         """Return a step that names this cluster, because patronictl would take its caller's default.
 
         Patroni sets cluster_name to its scope. No reading shows the group that Citus needs besides.
@@ -170,20 +165,20 @@ class Patroni(Manager):
     def _has_citus(self, server: Instance) -> bool:
         return any(name.startswith("citus.") for name in self.state(server).settings)
 
-    def quorum(self) -> Found:
+    def check_quorum(self) -> Found:
         """Yield why Patroni's store would be of no use without the primary's machine."""
         for server in self._pages:
-            if self._is_cut_off(server):
+            if self._has_lost_its_store(server):
                 yield Risk(f"Patroni on {server.name} does not reach its store", "repair that connection")
         yield from etcd.check_quorum(self.servers)
 
-    def _is_cut_off(self, server: Instance) -> bool:
+    def _has_lost_its_store(self, server: Instance) -> bool:
         """Return whether a Patroni has not reached its store, such as etcd, for longer than `ttl`."""
-        now = self.state(server).own["now"].timestamp()
+        now = self.state(server).session["now"].timestamp()
         silent_s = now - self._status(server).get("dcs_last_seen", now)
         return bool(silent_s > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"])))
 
-    def objection(self, standby: Instance) -> Finding | None:
+    def why_not_eligible(self, standby: Instance) -> Finding | None:
         """Return why Patroni would not promote this standby; None if it is a candidate."""
         return self._why_out_of_race(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
 
@@ -194,23 +189,23 @@ class Patroni(Manager):
         if not self._member(standby) and len(self._members) >= len(self.servers.answers):
             # Its member may be listed under a name that we may not read. This raises NotChecked if so.
             self.state(standby).setting("primary_conninfo")
-        if not self._member(standby) or self._is_cut_off(standby):
+        if not self._member(standby) or self._has_lost_its_store(standby):
             return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
-        if tag := self._tag(standby, "nofailover", "failover_priority", since=(3, 2)):
+        if tag := self._excluding_tag(standby, "nofailover", "failover_priority", since=(3, 2)):
             return Finding(f"has the tag {tag}", _REMOVE_TAG_FIX)
         if self._status(standby).get("watchdog_failed"):
             return Finding("cannot use the watchdog that it requires", "give Patroni's user a working watchdog device")
         return None
 
-    def _tag(self, standby: Instance, flag: str, priority: str, since: tuple[int, int]) -> str:
+    def _excluding_tag(self, standby: Instance, flag: str, priority: str, since: tuple[int, int]) -> str:
         """Return the tag that excludes a standby: the `flag`, or else a `priority` of 0 from version `since` on."""
         tags = self._status(standby).get("tags", {})
         if tags.get(flag) is not None:
             return flag if tags[flag] else ""
-        is_zero = self._is_at_least(standby, *since) and int(tags.get(priority, 1)) <= 0
+        is_zero = self._has_version(standby, *since) and int(tags.get(priority, 1)) <= 0
         return f"{priority}: {tags[priority]}" if is_zero else ""
 
-    def _lag(self, standby: Instance) -> int:
+    def _lag_bytes(self, standby: Instance) -> int:
         """Return how many bytes of WAL a standby lacks. The primary was read first, so later writes never count."""
         wal = self._status(standby)["xlog"]
         position = max(wal.get("received_location") or 0, wal.get("replayed_location") or 0)
@@ -218,25 +213,25 @@ class Patroni(Manager):
         return int(flushed_by_primary - position)
 
     def _why_behind(self, standby: Instance) -> Finding | None:
-        lag = self._lag(standby)
-        most = int(self._config.get("maximum_lag_on_failover", _DEFAULT_MAX_LAG_BYTES))
-        if lag > most:
+        lag = self._lag_bytes(standby)
+        max_lag = int(self._config.get("maximum_lag_on_failover", _DEFAULT_MAX_LAG_BYTES))
+        if lag > max_lag:
             fix = "find out what slows its replication; a higher limit would let a failover lose more"
-            return Finding(f"is {lag:,} bytes behind, but maximum_lag_on_failover is {most:,}", fix)
-        own = self._status(standby).get("timeline") or 0
-        latest = self._member(self.servers.leader).get("timeline", 0)
-        if _is_on(self._config.get("check_timeline")) and own < latest:
-            return Finding(f"is not on timeline {latest}, and check_timeline is on")
+            return Finding(f"is {lag:,} bytes behind, but maximum_lag_on_failover is {max_lag:,}", fix)
+        timeline = self._status(standby).get("timeline") or 0
+        leaders_timeline = self._member(self.servers.leader).get("timeline", 0)
+        if _is_on(self._config.get("check_timeline")) and timeline < leaders_timeline:
+            return Finding(f"is not on timeline {leaders_timeline}, and check_timeline is on")
         return None
 
     def _why_not_trusted(self, standby: Instance) -> Finding | None:
         """Return why Patroni cannot be sure that a standby has every commit."""
-        if not self._is_synchronous:
+        if not self._is_synchronous_mode:
             return None
         voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS_ROLES]
-        if self._is_quorum and voters:
+        if self._is_quorum_mode and voters:
             # A commit is on `per_commit` voters, so any group larger than the remaining voters includes one of them.
-            per_commit = StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed
+            per_commit = StandbyNames.parse(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed
             needed = len(voters) - per_commit + 1
             votes = sum(
                 not self._why_out_of_race(server) and self.name_of(server) in voters for server in self.standbys
@@ -245,32 +240,32 @@ class Patroni(Manager):
             return Finding(f"gets {votes} of the {needed} votes that it needs", fix) if votes < needed else None
         if self.name_of(standby) in voters:
             return None
-        if tag := self._tag(standby, "nosync", "sync_priority", since=(4, 1)):
+        if tag := self._excluding_tag(standby, "nosync", "sync_priority", since=(4, 1)):
             return Finding(f"has the tag {tag}, but only a synchronous standby may lead", _REMOVE_TAG_FIX)
         return Finding("is not a synchronous standby")
 
-    def promotion(self) -> Found:
-        """Yield nothing: `not_understood` reports a pre_promote script, and `objection` a failed watchdog."""
+    def check_promotion(self) -> Found:
+        """Yield nothing: `check_understood` reports a pre_promote script, and `why_not_eligible` a failed watchdog."""
         return ()
 
-    def _file(self, server: Instance) -> PatroniFile | None:
+    def _patroni_yml(self, server: Instance) -> PatroniFile | None:
         """Return what a server's patroni.yml says; None if the account may not read files, or it is not found."""
-        return self.servers.read(read_patroni_file, server) if self.state(server).patroni_file else None
+        return self.servers.read(read_patroni_file, server) if self.state(server).patroni_dynamic_json else None
 
-    def not_understood(self) -> Found:
+    def check_understood(self) -> Found:
         """Yield the settings and states that no rule judges (`known.py` lists those that one does)."""
-        yield from super().not_understood()
+        yield from super().check_understood()
         section = self._config.get("postgresql") or {}
-        yield from known.PATRONI_DYNAMIC.others(self._config)
+        yield from known.PATRONI_DYNAMIC.not_understood(self._config)
         yield from known.doubts_in_patroni_section(section)
-        yield from known.PATRONI_STATUS.others(next(iter(self._pages.values()))["/cluster"])
+        yield from known.PATRONI_STATUS.not_understood(next(iter(self._pages.values()))["/cluster"])
         for server, pages in self._pages.items():
-            yield from known.PATRONI_STATUS.others(pages["/patroni"], server.name)
+            yield from known.PATRONI_STATUS.not_understood(pages["/patroni"], server.name)
             if server in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
                 yield NotUnderstood("nostream", server.name, "it has only the WAL that was archived")
         if self._has_citus(self.servers.leader):
             yield NotUnderstood("citus", why="the other groups are not read")
-        files = {server.name: self._file(server) for server in self.candidates}
+        files = {server.name: self._patroni_yml(server) for server in self.candidates}
         yield from (setting for file in files.values() if file for setting in file.not_understood)
         if unread := [name for name, file in files.items() if not file]:
             yield Assumed(f"patroni.yml of {', '.join(unread)}, which was not read, has no pre_promote")
@@ -278,39 +273,41 @@ class Patroni(Manager):
             yield Unexamined("what Patroni's callbacks do")
 
     def runs_scripts(self) -> bool:
-        in_files = (file.has_callbacks for file in map(self._file, self.candidates) if file)
+        in_files = (file.has_callbacks for file in map(self._patroni_yml, self.candidates) if file)
         return bool((self._config.get("postgresql") or {}).get("callbacks")) or any(in_files)
 
-    def following(self) -> Found:
+    def check_following(self) -> Found:
         for server in self.standbys:
             if not self.state(server).manager:
                 yield Finding(f"{server.name} has no Patroni to redirect it", "start Patroni there")
 
-    def rejoining(self) -> Found:
+    def check_rejoining(self) -> Found:
         """Yield why the old primary could be neither rewound nor copied anew."""
         leader = self.servers.leader
-        if not (own := self._file(leader)):
+        if not (patroni_yml := self._patroni_yml(leader)):
             yield Unexamined("what the primary's patroni.yml says about a rewind")
-            own = PatroniFile()
-        section = (self._config.get("postgresql") or {}) | own.settings
+            patroni_yml = PatroniFile()
+        section = (self._config.get("postgresql") or {}) | patroni_yml.settings
         if section.get(COPIES_IF_DIVERGED):
             return  # Patroni then copies a diverged server anew, and needs no rewind
-        if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_IF_REWIND_FAILS):
+        if patroni_yml.rewind_user_lacks and section.get(USES_REWIND) and not section.get(COPIES_IF_REWIND_FAILS):
             fix = "give it that in the primary's database postgres, as pg_rewind's manual describes"
-            yield Finding(f"Patroni's rewind user {own.user} lacks {own.lacks}", fix)
-        if not own.settings.get(USES_REWIND, True):
+            yield Finding(f"Patroni's rewind user {patroni_yml.rewind_user} lacks {patroni_yml.rewind_user_lacks}", fix)
+        if not patroni_yml.settings.get(USES_REWIND, True):
             yield Finding(
                 f"patroni.yml of {leader.name} turns {USES_REWIND} off", "turn it on, and reload Patroni there"
             )
         elif not section.get(USES_REWIND):
-            fix = f"{self._patronictl('edit-config', '--set postgresql.use_pg_rewind=true')}, which needs no restart"
+            fix = (
+                f"{self._patronictl_step('edit-config', '--set postgresql.use_pg_rewind=true')}, which needs no restart"
+            )
             price = "a rewind discards the writes that only the old primary has"
             yield Finding(
                 "Patroni's dynamic configuration lacks use_pg_rewind", self.servers.if_healthy(f"{fix}; {price}")
             )
-        yield from self.without_hints()
+        yield from self.check_rewind_prerequisites()
 
-    def strangers(self) -> list[str]:
+    def unlisted_members(self) -> list[str]:
         """Return the members that Patroni lists, but the user's platform file does not."""
         listed = {self._member(server).get("name") for server in self.servers.answers}
         surplus = max(0, len(self._members) - len(self.servers.answers))
@@ -319,44 +316,46 @@ class Patroni(Manager):
     def name_of(self, standby: Instance) -> str:
         return str(self._member(standby).get("name") or super().name_of(standby))
 
-    def announced(self, server: Instance) -> tuple[str, int] | None:
+    def announced_address(self, server: Instance) -> tuple[str, int] | None:
         """Return the host and the port to which Patroni would send this server's standbys."""
         member = self._member(server)
         return (member["host"], member.get("port", server.port)) if "host" in member else None
 
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         """Return why this standby would lack synchronous standbys after its promotion."""
-        if not self._is_synchronous:
+        if not self._is_synchronous_mode:
             fix = f"let Patroni's synchronous_mode manage it, and remove {SYNC_STANDBY_NAMES} from the parameters"
             finding = super().why_commits_hang(successor)
             return finding and finding._replace(fix=f"add a standby that it names, or {fix}")
-        if self._would_hang:
+        if self._strict_mode_would_hang:
             fix = "add a standby; without the strict mode, a lone primary would confirm commits that it alone has"
             return Finding("synchronous_mode_strict is on, but a new primary has no standby", fix)
         return None
 
     @property
-    def _would_hang(self) -> bool:
+    def _strict_mode_would_hang(self) -> bool:
         """Whether the strict synchronous mode would leave a new primary without a standby for its commits."""
         return _is_on(self._config.get("synchronous_mode_strict")) and len(self.standbys) + self.servers.unlisted < 2
 
-    def to_synchronous(self) -> str:
+    def how_to_make_synchronous(self) -> str:
         """Return how to turn on `synchronous_mode`, with a command only if that cannot stop a failover.
 
         Only a synchronous standby may then lead, so each one that Patroni could pick must be a candidate.
         """
-        if self._is_synchronous:
+        if self._is_synchronous_mode:
             return "synchronous_mode is on, so give Patroni a standby that keeps up and has no tag nosync"
-        if _is_on(self._config.get("pause")) or self._would_hang or self.strangers():
+        if _is_on(self._config.get("pause")) or self._strict_mode_would_hang or self.unlisted_members():
             return (
                 "turn on synchronous_mode only when Patroni is not paused and the file names every member; "
                 "its strict form also needs two standbys"
             )
         streaming = {row["application_name"] for row in self.senders}
         direct = [server for server in self.standbys if self.name_of(server) in streaming]
-        eligible = [server for server in direct if not self._tag(server, "nosync", "sync_priority", since=(4, 1))]
+        eligible = [
+            server for server in direct if not self._excluding_tag(server, "nosync", "sync_priority", since=(4, 1))
+        ]
         one_cannot_lead = any(
-            server in self.unfit or self.why_slow(server) or self._lag(server) > MAX_CAUGHT_UP_LAG_BYTES
+            server in self.ineligible or self.why_slow(server) or self._lag_bytes(server) > MAX_CAUGHT_UP_LAG_BYTES
             for server in eligible
         )
         if not eligible or one_cannot_lead or any(map(has_stalled, self.senders)):
@@ -370,7 +369,7 @@ class Patroni(Manager):
                 "turn on Patroni's synchronous_mode, but not while a standby has stalled; "
                 "for the command, ask again with an account that has pg_monitor"
             )
-        return f"{self._patronictl('edit-config', '--set synchronous_mode=true')}, which needs no restart"
+        return f"{self._patronictl_step('edit-config', '--set synchronous_mode=true')}, which needs no restart"
 
 
 def _is_on(value: object) -> bool:

@@ -1,68 +1,41 @@
 """Predicts whether repmgrd would fail over now, and which standbys could win its election.
 
-It repeats the tests of `do_election` in repmgrd-physical.c of repmgr 5 on each standby's repmgr.conf and its copy of
-`repmgr.nodes`, whose rows are the *records*. The conformance rules call the public methods. A `Finding` is a reason
-with an optional fix, and a `Risk` is one that the next failover may survive.
+It repeats the tests of `do_election` in repmgrd-physical.c of repmgr 5 on each standby's `Node`: its repmgr.conf, the
+state of its repmgrd, and its copy of `repmgr.nodes`, whose rows are the *records*. The conformance rules call the
+public methods. A `Finding` is a reason with an optional fix, and a `Risk` is one that the next failover may survive.
 
 The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
-and `candidates` (the standbys without an `objection`).
+and `candidates` (the standbys for which `why_not_eligible` is None).
 """
 
 from __future__ import annotations
 
 import re
-import shlex
 import socket
-from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import dataclass
 from functools import cached_property
-from pathlib import PurePosixPath
 
-import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
-from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
+from chaosblink.components.rules import Finding, Found, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql import readings, server_files
 from chaosblink.products.postgresql.apis import CONNECT_TIMEOUT_S
 from chaosblink.products.postgresql.failover import known
-from chaosblink.products.postgresql.failover.takeover import Manager, is_machine_of, leads_elsewhere
+from chaosblink.products.postgresql.failover.hosts import is_machine_of, leads_elsewhere
+from chaosblink.products.postgresql.failover.repmgr_node import (
+    COMMAND_SETTINGS,
+    Node,
+    NodeReader,
+    command_words,
+    is_usual_command,
+    only_program,
+)
+from chaosblink.products.postgresql.failover.takeover import Manager
 from chaosblink.products.postgresql.readings import (
-    CALLABLE_FUNCTIONS,
-    NEEDS_ADMINISTRATOR,
-    READ_FILE,
     REPMGRD,
     Row,
     answering_servers,
 )
-from chaosblink.products.postgresql.server import Postgresql
-from chaosblink.products.postgresql.server_files import Connection
 
-_DAEMON_QUERY = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
-    repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s,
-    EXISTS (TABLE repmgr.voting_term) AS has_term"""
-"""The state of a server's repmgrd."""
-_OFF_THE_PATH = r"""
-SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
-    substring(CASE WHEN pg_read_file(process || '/comm', 0, 7, true) = 'repmgrd' THEN
-        encode(pg_read_binary_file(process || '/environ', 0, 1000000, true), 'escape')
-    END, $$(?:^|\\000)PATH=([^\\]*)\\000$$) path,
-    unnest(string_to_array(path, ':')) folder
-HAVING bool_and(folder ~ '^/' AND (pg_stat_file(folder || '/' || %s, true)).size IS NULL)"""
-"""Has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
-_IS_MISSING = "SELECT WHERE (pg_stat_file(%s, true)).size IS NULL"
-_SHELL_BUILTIN = re.compile(
-    r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
-)
-"""The first words of a command that are not looked up on the PATH."""
-COMMAND_SETTINGS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
-_USUAL_COMMANDS = {
-    "promote_command": (("repmgr",), "promote"),
-    "follow_command": (("repmgr",), "follow"),
-    "service_promote_command": (("pg_ctl", "pg_ctlcluster"), "promote"),
-}
-"""For each of repmgrd's commands, the programs and the verb that repmgr's manual suggests."""
 _AND_RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
 _AND_REGISTER = (
     "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
@@ -71,106 +44,6 @@ _STALLED_S = 15
 """Seconds beyond its interval after which a repmgrd that has not seen its upstream counts as hung."""
 _MISSED_S = 2
 """Seconds beyond its interval after which it may have missed a check."""
-
-
-@dataclass(frozen=True, repr=False)
-class Node:
-    """What one standby knows. Its commands and connection strings may hold secrets."""
-
-    daemon: Row
-    """Its row of `_DAEMON_QUERY`."""
-    records: dict[int, Row]
-    """Its copy of `repmgr.nodes`, by node id."""
-    written: dict[str, str]
-    """The settings in its repmgr.conf; empty if that cannot be read."""
-    missing: dict[str, str]
-    """For each setting that names a file which does not exist, that file."""
-    path: str
-    """Where its repmgr.conf is."""
-
-    @property
-    def record(self) -> Row:
-        return self.records.get(self.daemon["id"], {})
-
-    def has_not_seen_upstream(self, seconds: int) -> bool:
-        """Return whether repmgrd's last contact is so many seconds older than its interval."""
-        written = self.written.get("monitor_interval_secs", "")
-        interval_s = int(written) if written.isdecimal() else 2  # repmgr's default
-        return bool((self.daemon["last_seen_s"] or 0) > seconds + interval_s)
-
-    @property
-    def conf(self) -> dict[str, str]:
-        if not self.written:
-            raise NotChecked("repmgr.conf cannot be read", f"name its path as `repmgr_conf`, and {NEEDS_ADMINISTRATOR}")
-        return self.written
-
-
-@dataclass(frozen=True)
-class NodeReader:
-    """Reads a standby's `Node` from repmgr's database."""
-
-    database: str
-
-    def __call__(self, servers: Postgresql, server: Instance) -> Node:
-        user, _, password = readings.strongest_account(servers)
-        try:
-            with readings.read_only_transaction(servers, server, (user, self.database, password)) as link:
-                [daemon] = readings.query_rows(link, _DAEMON_QUERY)
-                records = readings.query_rows(link, "SELECT * FROM repmgr.nodes")
-                by_id = {row["node_id"]: row for row in records}
-                paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
-                reads_files = bool(readings.query_rows(link, CALLABLE_FUNCTIONS, [READ_FILE]))
-                path, conf = server_files.repmgr_conf(servers.target, server, link, reads_files, *paths)
-                if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
-                    daemon["id"] = int(conf["node_id"])
-                return Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
-        except psycopg.OperationalError as error:
-            if re.search("permission denied|pg_hba.conf", str(error)):
-                raise NotChecked("the account may not connect to repmgr's database", NEEDS_ADMINISTRATOR) from None
-            raise
-
-
-def command_words(command: str) -> list[str]:
-    """Return a command's words without its variables."""
-    with suppress(ValueError):
-        return [word for word in shlex.split(command.replace("--config-file=", "-f ")) if "=" not in word]
-    return []
-
-
-def only_program(command: str) -> str:
-    """Return the only program of a command; empty if it has several."""
-    words = command_words(command)
-    has_several = re.search(r"[;|]|(?<!>)&", command)  # the & in `2>&1` starts no program
-    return PurePosixPath(words[0]).name if words and not has_several else ""
-
-
-def is_usual_command(name: str, command: str) -> bool:
-    """Return whether one of repmgrd's commands is absent, or is the one that repmgr's manual suggests."""
-    programs, verb = _USUAL_COMMANDS.get(name, ((), ""))
-    return not command or (only_program(command) in programs and verb in command_words(command))
-
-
-def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield each command whose program, script or repmgr.conf does not exist, and a wrong data_directory."""
-    with suppress(NotChecked, KeyError):
-        if readings.query_rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
-            yield "data_directory", version
-    for name in COMMAND_SETTINGS:
-        command = conf.get(name, "")
-        bare_program = re.match(r"[a-z][\w.-]*(?=\s|$)", command)  # a first word without a folder
-        if bare_program and not _SHELL_BUILTIN.fullmatch(bare_program[0]):
-            with suppress(NotChecked):
-                if readings.query_rows(link, _OFF_THE_PATH, bare_program[0]):
-                    yield name, f"{bare_program[0]} on repmgrd's PATH"
-        # An absolute path must exist if it is the program, follows repmgr's `-f`, or is a shell's script.
-        words = command_words(command)
-        program = PurePosixPath(words[0]).name if words else ""
-        precedes_file = "-f" if program == "repmgr" else words[0] if program in ("sh", "bash") else ""
-        for before, path in zip(["", *words], words, strict=False):
-            if before in ("", precedes_file) and re.fullmatch(r"/[\w./-]+", path):
-                with suppress(NotChecked):
-                    if readings.query_rows(link, _IS_MISSING, path):
-                        yield name, path
 
 
 def _address_in(record: Row) -> tuple[str, int]:
@@ -195,13 +68,13 @@ class Repmgr(Manager):
         return {server: self.servers.read(reader, server) for server in asked}
 
     @property
-    def _active(self) -> list[Row]:
+    def _active_records(self) -> list[Row]:
         """The records of the active nodes, as the first standby has them."""
         return [row for node in list(self._nodes.values())[:1] for row in node.records.values() if row["active"]]
 
     @property
-    def _primary(self) -> Row:
-        return next((row for row in self._active if row["type"] == "primary"), {})
+    def _primary_record(self) -> Row:
+        return next((row for row in self._active_records if row["type"] == "primary"), {})
 
     def _is_manual(self, standby: Instance) -> bool:
         return self._nodes[standby].conf.get("failover") != "automatic"
@@ -214,8 +87,8 @@ class Repmgr(Manager):
         if not node.daemon["runs"] or not self.state(standby).manager:
             return Finding(f"repmgrd has no session on {name}", self.servers.if_healthy("start repmgrd there"))
         if node.daemon["paused"]:
-            return Finding(f"repmgrd is paused on {name}", self.servers.if_healthy(self._to_unpause()))
-        if node.has_not_seen_upstream(_STALLED_S):
+            return Finding(f"repmgrd is paused on {name}", self.servers.if_healthy(self._how_to_unpause()))
+        if node.upstream_is_overdue_by(_STALLED_S):
             fix = "look for the cause in its log, and restart repmgrd only when it can reach the primary"
             return Finding(f"repmgrd on {name} has not seen its upstream for over {_STALLED_S} s", fix)
         if self._is_manual(standby):
@@ -223,16 +96,19 @@ class Repmgr(Manager):
             return Finding(f"repmgr's failover is manual on {name}", self.servers.if_healthy(fix))
         return None
 
-    def _to_unpause(self) -> str:
+    def _how_to_unpause(self) -> str:
         """Return how to end a pause. The command acts on all nodes, and one that misses the primary then fails over."""
-        if blind := [server.name for server, node in self._nodes.items() if node.has_not_seen_upstream(_MISSED_S)]:
-            return f"unpause it only when repmgrd on {', '.join(blind)} sees its upstream, or it may promote a standby"
+        if missing_upstream := [
+            server.name for server, node in self._nodes.items() if node.upstream_is_overdue_by(_MISSED_S)
+        ]:
+            where = ", ".join(missing_upstream)
+            return f"unpause it only when repmgrd on {where} sees its upstream, or it may promote a standby"
         return f"when the maintenance is over, {self._repmgr_step(next(iter(self._nodes)), 'service unpause')}"
 
     def _repmgr_step(self, standby: Instance, words: str) -> str:
         """Return a step that names this cluster's file, because repmgr would take the first that it finds."""
         node = self._nodes[standby]
-        path = node.path if node.path.startswith("/") else node.record.get("config_file", "")
+        path = node.conf_path if node.conf_path.startswith("/") else node.record.get("config_file", "")
         if re.fullmatch(r"/[\w./-]+", path):
             return f"run `repmgr -f {path} {words}` on {standby.name}"
         return f"use repmgr's {words} with the repmgr.conf of {standby.name}"
@@ -254,43 +130,44 @@ class Repmgr(Manager):
         else:
             return None
         fix = "give it a node_id of its own, and register it with the --upstream-node-id of the server that it follows"
-        is_its_own = not node.record or node.record["node_name"] == node.written.get("node_name")
-        streams = any(row["application_name"] == node.written.get("node_name") for row in self.senders)
-        if is_its_own and streams and node.record != self._primary:
+        is_its_own = not node.record or node.record["node_name"] == node.conf_or_empty.get("node_name")
+        streams = any(row["application_name"] == node.conf_or_empty.get("node_name") for row in self.senders)
+        if is_its_own and streams and node.record != self._primary_record:
             fix = self._repmgr_step(standby, "standby register --force")
         if not node.daemon["runs"]:
             fix += ", then start repmgrd there"
         return Finding(why, self.servers.if_healthy(fix))
 
-    def watching(self) -> Found:
+    def check_watching(self) -> Found:
         """Yield why repmgrd would not act. That is only a risk while it would act on some standby."""
         idle = {server: why for server in self._nodes if (why := self._why_idle(server))}
         return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
 
-    def quorum(self) -> Found:
+    def check_quorum(self) -> Found:
         """Yield why no election can be won: that needs most direct followers, and a node in the primary's location."""
         if not self._nodes:
             return
-        if not self._primary:
+        if not self._primary_record:
             yield Finding("repmgr has no record of an active primary", "register the primary again with --force")
             return
         if not all(node.daemon["has_term"] for node in self._nodes.values()):
             why = "the table repmgr.voting_term is empty, so repmgrd holds no election"
             yield Finding(why, "register the primary again with --force")
-        voters = [row for row in self._active if self._is_direct(row)]
-        seen = [row for row in voters if self._outlives_primary(row)]
-        if voters and 2 * len(seen) <= len(voters):
-            gone = ", ".join(row["node_name"] for row in voters if row not in seen)
+        voters = [row for row in self._active_records if self._follows_primary(row)]
+        surviving = [row for row in voters if self._outlives_primary(row)]
+        if voters and 2 * len(surviving) <= len(voters):
+            gone = ", ".join(row["node_name"] for row in voters if row not in surviving)
             fix = "run each of them on a machine of its own, or unregister one that is gone for good"
-            yield Finding(f"without {gone}, repmgrd sees only {len(seen)} of its {len(voters)} voters", fix)
-        elif seen and all(row["location"] != self._primary["location"] for row in seen):
-            why = f"no other node is in the primary's location {self._primary['location']}, so repmgrd assumes a split"
+            yield Finding(f"without {gone}, repmgrd sees only {len(surviving)} of its {len(voters)} voters", fix)
+        elif surviving and all(row["location"] != self._primary_record["location"] for row in surviving):
+            location = self._primary_record["location"]
+            why = f"no other node is in the primary's location {location}, so repmgrd assumes a split"
             yield Finding(why, "add a witness or a standby in that location")
 
-    def _is_direct(self, record: Row) -> bool:
+    def _follows_primary(self, record: Row) -> bool:
         """Return whether a node follows the primary itself, and no other standby."""
         streams = any(row["application_name"] == record["node_name"] for row in self.senders)
-        return streams or record["upstream_node_id"] == self._primary.get("node_id")
+        return streams or record["upstream_node_id"] == self._primary_record.get("node_id")
 
     def _outlives_primary(self, record: Row) -> bool:
         """Return whether a node would still be there to vote after the primary's machine has died."""
@@ -312,7 +189,7 @@ class Repmgr(Manager):
         sessions = sum(row["sessions"] for row in rows if row["application_name"] == "repmgr")
         return bool(sessions > len(answering_servers(self.servers)) + self.servers.unlisted)
 
-    def objection(self, standby: Instance) -> Finding | None:
+    def why_not_eligible(self, standby: Instance) -> Finding | None:
         """Return why repmgrd would not promote this standby; None if it is a candidate."""
         node = self._nodes[standby]
         if unregistered := self._why_unregistered(standby):
@@ -321,9 +198,9 @@ class Repmgr(Manager):
             return Finding("has no repmgrd")
         if node.record["priority"] <= 0:
             return Finding("has priority 0 in repmgr", f"unless it must never lead, raise the priority {_AND_REGISTER}")
-        return None if self._is_direct(node.record) else Finding("follows another standby")
+        return None if self._follows_primary(node.record) else Finding("follows another standby")
 
-    def promotion(self) -> Found:
+    def check_promotion(self) -> Found:
         """Yield why a winner would not promote itself. The others wait for it, even if it never acts.
 
         With equal WAL, the higher priority wins, and then the lower id.
@@ -332,29 +209,32 @@ class Repmgr(Manager):
         ranked = sorted(records, key=lambda server: (-records[server]["priority"], records[server]["node_id"]))
         for rank, server in enumerate(ranked):
             idle = self._why_idle(server)
-            commands = (self._why_command_fails(server, name) for name in COMMAND_SETTINGS if name != "follow_command")
+            commands = (
+                self._why_command_fails(server, setting) for setting in COMMAND_SETTINGS if setting != "follow_command"
+            )
             for finding in [idle] if idle else filter(None, commands):
                 yield Risk(*finding) if rank else finding  # only the first is sure to win
 
-    def following(self) -> Found:
+    def check_following(self) -> Found:
         """Yield why a standby would not follow another one that is promoted."""
         for server in self.standbys:
             record = self._nodes[server].record
-            must_move = set(self.candidates) - {server} and (not record or self._is_direct(record))
+            must_move = set(self.candidates) - {server} and (not record or self._follows_primary(record))
             if must_move and (finding := self._why_idle(server) or self._why_command_fails(server, "follow_command")):
                 yield finding
 
-    def _why_command_fails(self, standby: Instance, name: str) -> Finding | None:
+    def _why_command_fails(self, standby: Instance, setting: str) -> Finding | None:
         """Return what is wrong with one of repmgrd's commands, without quoting it, since it may hold a secret."""
         node, fix = self._nodes[standby], f"correct it {_AND_RELOAD}"
-        if not (command := node.conf.get(name)):
+        if not (command := node.conf.get(setting)):
             return None
-        if name in node.missing:
-            return Finding(f"{name} of {standby.name} needs {node.missing[name]}, which does not exist", fix)
+        if setting in node.missing_files:
+            file = node.missing_files[setting]
+            return Finding(f"{setting} of {standby.name} needs {file}, which does not exist", fix)
         program = only_program(command)
         does_nothing = program in ("true", "echo", ":") or "--dry-run" in command_words(command)
-        if program == "false" or (does_nothing and name != "failover_validation_command"):
-            return Finding(f"{name} of {standby.name} cannot do its job", fix)
+        if program == "false" or (does_nothing and setting != "failover_validation_command"):
+            return Finding(f"{setting} of {standby.name} cannot do its job", fix)
         return None
 
     def runs_scripts(self) -> bool:
@@ -364,39 +244,39 @@ class Repmgr(Manager):
             for conf in (self._nodes[server].conf for server in self.candidates)
         )
 
-    def not_understood(self) -> Found:
-        yield from super().not_understood()
+    def check_understood(self) -> Found:
+        yield from super().check_understood()
         for server in (server for server in self.standbys if self._nodes[server].daemon["runs"]):
             node, state = self._nodes[server], self.state(server)
             yield from known.doubts_in_repmgr_conf(node.conf, server.name)
             must_move = bool(set(self.candidates) - {server})
-            for name in COMMAND_SETTINGS:
-                is_run = must_move if name == "follow_command" else server in self.candidates
-                is_custom = not is_usual_command(name, node.conf.get(name, ""))
-                if is_run and is_custom and not self._why_command_fails(server, name):
-                    yield NotUnderstood(name, server.name, "it is not the usual command")
-            if "data_directory" in node.missing:
+            for setting in COMMAND_SETTINGS:
+                is_run = must_move if setting == "follow_command" else server in self.candidates
+                is_custom = not is_usual_command(setting, node.conf.get(setting, ""))
+                if is_run and is_custom and not self._why_command_fails(server, setting):
+                    yield NotUnderstood(setting, server.name, "it is not the usual command")
+            if "data_directory" in node.missing_files:
                 yield NotUnderstood("data_directory", server.name, "repmgr.conf names a folder without a database")
             if must_move and state.settings.get("primary_slot_name") and not node.record.get("slot_name"):
                 yield NotUnderstood("primary_slot_name", server.name, "repmgr does not create it on a new primary")
-            if self._primary:
+            if self._primary_record:
                 leader = self.servers.leader
-                if leads_elsewhere(*_address_in(self._primary), leader, self.state(leader), server):
+                if leads_elsewhere(*_address_in(self._primary_record), leader, self.state(leader), server):
                     yield NotUnderstood("conninfo", leader.name, "repmgrd may watch another server")
             if node.conf.get("event_notification_command"):
                 yield Unexamined("what repmgr's event_notification_command does")
-        if sum(row["type"] == "primary" for row in self._active) > 1:
+        if sum(row["type"] == "primary" for row in self._active_records) > 1:
             yield NotUnderstood("active_primaries", why="repmgr has records of several")
 
-    def rejoining(self) -> Found:
-        return self.without_hints()
+    def check_rejoining(self) -> Found:
+        return self.check_rewind_prerequisites()
 
-    def strangers(self) -> list[str]:
+    def unlisted_members(self) -> list[str]:
         """Return the standbys that repmgr lists, but the user's platform file does not."""
         listed = {node.daemon["id"] for node in self._nodes.values()}
-        standbys = [row for row in self._active if row["type"] == "standby"]
+        standbys = [row for row in self._active_records if row["type"] == "standby"]
         surplus = max(0, len(standbys) - len(self.servers.followers))
         return [row["node_name"] for row in standbys if row["node_id"] not in listed][:surplus]
 
-    def announced(self, server: Instance) -> tuple[str, int] | None:
+    def announced_address(self, server: Instance) -> tuple[str, int] | None:
         return _address_in(self._nodes[server].record)

@@ -54,9 +54,9 @@ class PatroniFile:
 
     settings: Row = field(default_factory=dict)
     """Its settings about rewinding and copying, which overrule the dynamic configuration."""
-    user: str = ""
+    rewind_user: str = ""
     """The user of pg_rewind, if it has its own."""
-    lacks: str = ""
+    rewind_user_lacks: str = ""
     """What that user would need."""
     not_understood: tuple[NotUnderstood, ...] = ()
     has_callbacks: bool = False
@@ -67,9 +67,9 @@ def read_patroni_file(servers: Postgresql, server: Instance) -> PatroniFile | No
     account, _, password = readings.strongest_account(servers)
     with (
         suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
-        readings.read_only_transaction(servers, server, (account, "postgres", password)) as link,
+        readings.read_only_transaction(servers, server, (account, "postgres", password)) as connection,
     ):
-        if not (section := _postgresql_section(link)):
+        if not (section := _postgresql_section(connection)):
             return None
         settings = {
             key: section[key] for key in (USES_REWIND, COPIES_IF_DIVERGED, COPIES_IF_REWIND_FAILS) if key in section
@@ -79,18 +79,18 @@ def read_patroni_file(servers: Postgresql, server: Instance) -> PatroniFile | No
         user = section.get("authentication", {}).get("rewind", {}).get("username")
         if not user or section.get("database", "postgres") != "postgres":  # we read rights only in that database
             return result
-        if not (roles := readings.query_rows(link, _DENIED_FUNCTIONS_QUERY, _REWIND_FUNCTIONS, user)):
-            return replace(result, user=user, lacks="a role that may log in")
+        if not (roles := readings.query_rows(connection, _DENIED_FUNCTIONS_QUERY, _REWIND_FUNCTIONS, user)):
+            return replace(result, rewind_user=user, rewind_user_lacks="a role that may log in")
         denied = ", ".join(roles[0]["denied"])
-        return replace(result, user=user, lacks=denied and f"EXECUTE on {denied}")
+        return replace(result, rewind_user=user, rewind_user_lacks=denied and f"EXECUTE on {denied}")
     return None
 
 
-def _postgresql_section(link: Connection) -> Row:
+def _postgresql_section(connection: Connection) -> Row:
     """Return the section `postgresql` of the file that names this server's data directory."""
     for place in _PATHS_WITHOUT_ENDING:
         with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
-            for file in readings.query_rows(link, _FILE_QUERY, place):
+            for file in readings.query_rows(connection, _FILE_QUERY, place):
                 section = yaml_files.load(file["text"])["postgresql"]
                 if PurePosixPath(section["data_dir"]) == PurePosixPath(file["data"]):
                     return dict(section)

@@ -1,16 +1,13 @@
 """The conformance rules that follow a failover of PostgreSQL step by step, without causing one.
 
 The steps are: notice the failure, choose a standby, promote it, commit on it, let the clients reach it, and let the old
-primary rejoin (docs/reference/rules.md). Most rules pass their question to the cluster's `Manager`, which knows Patroni
-or repmgr.
+primary rejoin (docs/reference/rules.md). Most rules pass their question to a `Manager`, which knows Patroni or repmgr.
 
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `Assumed` and `Unexamined` are caveats for the output, and `Successor` is the predicted new primary. `Present`
-notes something that must still be there after a fault; `servers.had` holds those notes, so it is empty before a fault.
+work. `Assumed` and `Unexamined` are caveats. `Present` notes something that must still be there after a fault.
 
-The user lists their servers in a *platform file* (`servers.parts`), and may count others as `unlisted`. An *endpoint*
-is a managed database, of which we reach only the primary. The *service* is the address that applications use, and its
-`entrances` are its hosts and ports. A *candidate* is a standby that the manager may promote.
+The *service* is the address that applications use. An *endpoint* is a managed database, of which we reach only the
+primary. `servers.unlisted` counts the servers that the user's platform file leaves out.
 """
 
 from __future__ import annotations
@@ -61,9 +58,9 @@ def manager_of(servers: Servers) -> Manager:
 
 def _manager_with_candidates(servers: Servers) -> Manager:
     """Return the manager for a later step, which is left out if no server can be chosen."""
-    if servers.is_endpoint or not (cluster := manager_of(servers)).candidates:
+    if servers.is_endpoint or not (failover_manager := manager_of(servers)).candidates:
         raise NotApplicable
-    return cluster
+    return failover_manager
 
 
 @rule(
@@ -76,12 +73,12 @@ def _manager_with_candidates(servers: Servers) -> Manager:
     step=Step.NOTICE,
 )
 def manager(servers: Servers) -> Found:
-    cluster = manager_of(servers)
-    if cluster.name:  # the manager is Patroni or repmgr
-        yield Present(cluster.name)
+    failover_manager = manager_of(servers)
+    if failover_manager.is_recognized:
+        yield Present(failover_manager.name)
     elif servers.had:  # the engine reports that the manager from before the fault is gone
         return
-    yield from cluster.watching()
+    yield from failover_manager.check_watching()
 
 
 @rule(
@@ -96,7 +93,7 @@ def manager(servers: Servers) -> Found:
 def quorum(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
-    return manager_of(servers).quorum()
+    return manager_of(servers).check_quorum()
 
 
 def members(servers: Servers) -> Found:
@@ -108,8 +105,8 @@ def members(servers: Servers) -> Found:
         return
     if not servers.leaders:
         raise NotApplicable
-    if len(strangers := manager_of(servers).strangers()) > servers.unlisted:
-        yield f"the list of servers lacks {', '.join(strangers)}"
+    if len(unlisted := manager_of(servers).unlisted_members()) > servers.unlisted:
+        yield f"the list of servers lacks {', '.join(unlisted)}"
     elif servers.unlisted:
         yield Unexamined("the unlisted servers")
 
@@ -124,25 +121,35 @@ def members(servers: Servers) -> Found:
     step=Step.CHOOSE,
 )
 def candidate(servers: Servers) -> Found:
-    cluster = manager_of(servers)
-    if not cluster.candidates:
+    failover_manager = manager_of(servers)
+    if not failover_manager.candidates:
         servers.need_all_listed()
-        yield from cluster.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
+        yield from failover_manager.ineligible.values() or [
+            Finding(f"{servers.leader.name} is the only server", "add a standby")
+        ]
         return
     if not servers.component.service.entrances:
         cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
         yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
-    if not cluster.name:
+    if not failover_manager.is_recognized:
         yield Unexamined("the tests of PostgreSQL's failover manager")
-    restoring = [server.name for server in cluster.candidates if cluster.state(server).settings.get("restore_command")]
+    restoring = [
+        server.name
+        for server in failover_manager.candidates
+        if failover_manager.state(server).settings.get("restore_command")
+    ]
     if restoring:
         yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
-    yield Successor(servers.leader.name, tuple(server.name for server in cluster.candidates), cluster.loses_nothing())
-    if all(map(cluster.why_slow, cluster.candidates)):
+    yield Successor(
+        servers.leader.name,
+        tuple(server.name for server in failover_manager.candidates),
+        failover_manager.loses_nothing(),
+    )
+    if all(map(failover_manager.why_slow, failover_manager.candidates)):
         servers.need_all_listed()
-        for server in cluster.candidates:
+        for server in failover_manager.candidates:
             # `promotion` reports a standby that is stuck.
-            if not cluster.why_stuck(server) and (why := cluster.why_slow(server)):
+            if not failover_manager.why_stuck(server) and (why := failover_manager.why_slow(server)):
                 yield Risk(*why)
 
 
@@ -156,9 +163,11 @@ def candidate(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    cluster = _manager_with_candidates(servers)
-    yield from filter(None, map(cluster.why_stuck, cluster.candidates))  # it still receives WAL, so it may win
-    yield from cluster.promotion()
+    failover_manager = _manager_with_candidates(servers)
+    yield from filter(
+        None, map(failover_manager.why_stuck, failover_manager.candidates)
+    )  # it still receives WAL, so it may win
+    yield from failover_manager.check_promotion()
 
 
 @rule(
@@ -171,7 +180,7 @@ def promotion(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def understood(servers: Servers) -> Found:
-    return _manager_with_candidates(servers).not_understood()
+    return _manager_with_candidates(servers).check_understood()
 
 
 @rule(
@@ -185,8 +194,8 @@ def understood(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def spare_standby(servers: Servers) -> Found:
-    cluster = _manager_with_candidates(servers)
-    return filter(None, map(cluster.why_commits_hang, cluster.candidates))
+    failover_manager = _manager_with_candidates(servers)
+    return filter(None, map(failover_manager.why_commits_hang, failover_manager.candidates))
 
 
 @rule(
@@ -199,12 +208,12 @@ def spare_standby(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def writable(servers: Servers) -> Found:
-    cluster = _manager_with_candidates(servers)
-    name = "default_transaction_read_only"
-    if cluster.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
-        for server in cluster.candidates:
-            if (state := cluster.state(server)).settings[name] == "on":
-                yield Finding(f"{name} is on for {server.name}", state.on_command_line(name))
+    failover_manager = _manager_with_candidates(servers)
+    setting = "default_transaction_read_only"
+    if failover_manager.state(servers.leader).settings[setting] == "off":  # or else it may be a setting of our account
+        for server in failover_manager.candidates:
+            if (state := failover_manager.state(server)).settings[setting] == "on":
+                yield Finding(f"{setting} is on for {server.name}", state.fix_if_on_command_line(setting))
 
 
 @rule(
@@ -217,16 +226,18 @@ def writable(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def followers(servers: Servers) -> Found:
-    cluster = _manager_with_candidates(servers)
-    if len(cluster.standbys) < 2:
+    failover_manager = _manager_with_candidates(servers)
+    if len(failover_manager.standbys) < 2:
         raise NotApplicable
-    yield from cluster.following()
-    for server in cluster.standbys:
-        if server not in cluster.candidates and (stuck := cluster.why_stuck(server)):  # `promotion` has the candidates
+    yield from failover_manager.check_following()
+    for server in failover_manager.standbys:
+        if server not in failover_manager.candidates and (
+            stuck := failover_manager.why_stuck(server)
+        ):  # `promotion` has the candidates
             yield stuck
-    for successor in cluster.candidates:
-        for server in cluster.standbys:
-            if server != successor and (refused := cluster.why_refused(server, successor)):
+    for successor in failover_manager.candidates:
+        for server in failover_manager.standbys:
+            if server != successor and (refused := failover_manager.why_cannot_follow(server, successor)):
                 yield refused
 
 
@@ -240,14 +251,14 @@ def followers(servers: Servers) -> Found:
     step=Step.REACH,
 )
 def service(servers: Servers) -> Found:
-    entrances = servers.component.service.entrances
-    if servers.is_endpoint or not servers.parts or not entrances:
+    client_addresses = servers.component.service.entrances
+    if servers.is_endpoint or not servers.parts or not client_addresses:
         raise NotApplicable
     yield Present("the service")
     if wrong := list(_why_not_at_primary(servers)):
         yield from wrong
     else:
-        yield from _why_not_following(servers, entrances)
+        yield from _why_not_following(servers, client_addresses)
 
 
 def _why_not_at_primary(servers: Servers) -> Found:
@@ -262,20 +273,25 @@ def _why_not_at_primary(servers: Servers) -> Found:
             yield f"the service leads to another primary than {leader.name}"
 
 
-def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
+def _why_not_following(servers: Servers, client_addresses: list[tuple[str, int]]) -> Found:
     """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
     leader = servers.leader
-    cluster = manager_of(servers)
-    listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in entrances)]
-    may_move = not cluster.name  # an unknown manager may take the address along
-    if clients_are_pinned_to(leader, entrances) and not may_move:
+    failover_manager = manager_of(servers)
+    listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in client_addresses)]
+    may_move = not failover_manager.is_recognized  # an unknown manager may take the address along
+    if clients_are_pinned_to(leader, client_addresses) and not may_move:
         fix = "name a proxy that follows the primary, or list every server in `service`"
         yield Finding(f"the service is the address of {leader.name} itself", fix)
-    elif len(listed) == len(entrances) > 1:  # the address is a list of the servers themselves
+    elif len(listed) == len(client_addresses) > 1:  # the address is a list of the servers themselves
         with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
-            if lacking := [server.name for server in cluster.candidates if server not in listed]:
+            if lacking := [server.name for server in failover_manager.candidates if server not in listed]:
                 yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
-    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not cluster.runs_scripts():
+    elif (
+        len(client_addresses) == 1
+        and not may_move
+        and pgbouncer.is_tied_to_primary(servers)
+        and not failover_manager.runs_scripts()
+    ):
         fix = (
             "point its `host` at a proxy or a name that follows the primary; "
             "if a program rewrites it, prove that on a test installation, and name this rule in `rules_off`"
@@ -295,6 +311,8 @@ def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Fo
     step=Step.REJOIN,
 )
 def rejoin(servers: Servers) -> Found:
-    cluster = _manager_with_candidates(servers)
-    yield from cluster.rejoining()
-    yield from filter(None, (cluster.why_refused(servers.leader, server) for server in cluster.candidates))
+    failover_manager = _manager_with_candidates(servers)
+    yield from failover_manager.check_rejoining()
+    yield from filter(
+        None, (failover_manager.why_cannot_follow(servers.leader, server) for server in failover_manager.candidates)
+    )

@@ -15,7 +15,7 @@ class StandbyNames:
     names: frozenset[str]
 
     @classmethod
-    def of(cls, setting: str) -> StandbyNames:
+    def parse(cls, setting: str) -> StandbyNames:
         """Parse a value such as `ANY 2 (a, b, c)`. A bare list of names means that one of them is needed."""
         counted = re.fullmatch(r"(?is)\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*", setting)
         pairs = re.findall(r'"((?:[^"]|"")*)"|([^\s,]+)', counted[2] if counted else setting)  # quoted or plain
@@ -23,6 +23,6 @@ class StandbyNames:
         needed = int(counted[1]) if counted else min(len(names), 1)
         return cls(needed, names)
 
-    def count(self, names: Iterable[str]) -> int:
+    def count_matching(self, names: Iterable[str]) -> int:
         """Return how many standbys with these application names may confirm a commit."""
         return sum("*" in self.names or name.lower() in self.names for name in names)

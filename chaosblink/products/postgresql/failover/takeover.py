@@ -1,8 +1,8 @@
 """Predicts a failover of PostgreSQL from the servers' present state, as far as that holds for any failover manager.
 
-The conformance rules in `rules.py` ask a `Manager` one question for each step of a failover. `Patroni` and `Repmgr` are
-subclasses that add their own tests. An answer is a `Finding`: a reason, and an optional fix that is safe in the present
-state. `NotChecked` means that we cannot tell, and `NotApplicable` that the question does not arise.
+The conformance rules ask a `Manager` one question for each step of a failover. `Patroni` and `Repmgr` are subclasses
+that add their own tests. A `check_...` method yields what is wrong, and a `why_...` method returns it or None. Either
+is a `Finding`: a reason, and an optional fix that is safe in the present state. `NotChecked` means that we cannot tell.
 
 `servers.followers` are the listed servers besides the primary, and `servers.unlisted` counts those that the user's
 platform file leaves out. `servers.read(reader, server)` calls a reader once and caches the result.
@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from functools import cached_property
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address
 
 from psycopg.conninfo import conninfo_to_dict
 
@@ -22,6 +22,8 @@ from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecke
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import known
+from chaosblink.products.postgresql.failover.hba import hba_may_admit
+from chaosblink.products.postgresql.failover.hosts import leads_elsewhere
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.readings import (
     HBA_RULES,
@@ -56,6 +58,7 @@ class Manager:
     """A failover manager that we cannot read, such as an operator. It should promote the standby with most WAL."""
 
     name = ""
+    """Empty in this base class."""
 
     def __init__(self, servers: Servers) -> None:
         self.servers = servers
@@ -63,6 +66,11 @@ class Manager:
     def state(self, server: Instance) -> ServerState:
         """Return a server's settings and statistics, which are read only once."""
         return self.servers.read(read_state, server)
+
+    @property
+    def is_recognized(self) -> bool:
+        """Whether it is Patroni or repmgr, whose tests we can repeat."""
+        return bool(self.name)
 
     @property
     def standbys(self) -> list[Instance]:
@@ -75,41 +83,42 @@ class Manager:
         return self.state(self.servers.leader).rows("pg_stat_replication")
 
     @cached_property
-    def unfit(self) -> dict[Instance, Finding]:
+    def ineligible(self) -> dict[Instance, Finding]:
         """Why each follower that cannot be chosen is left out."""
         absent = Finding("is not in service")
         objections = {
-            server: self.objection(server) if server in self.standbys else absent for server in self.servers.followers
+            server: self.why_not_eligible(server) if server in self.standbys else absent
+            for server in self.servers.followers
         }
         return {server: why._replace(why=f"{server.name} {why.why}") for server, why in objections.items() if why}
 
     @property
     def candidates(self) -> list[Instance]:
         """The standbys that pass every test. Which of them has most WAL is decided at the moment of the failure."""
-        return [server for server in self.standbys if server not in self.unfit]
+        return [server for server in self.standbys if server not in self.ineligible]
 
-    def watching(self) -> Found:
+    def check_watching(self) -> Found:
         """Yield what keeps the managers from acting on the primary's loss."""
         how = "if another manager fails over, prove that on a test installation, and name this rule in `rules_off`"
         raise NotChecked("neither Patroni nor repmgrd has a session on the servers", how)
 
-    def quorum(self) -> Found:
+    def check_quorum(self) -> Found:
         """Yield why the managers cannot decide without the primary's machine."""
         raise NotApplicable
 
-    def objection(self, _standby: Instance) -> Finding | None:
+    def why_not_eligible(self, _standby: Instance) -> Finding | None:
         """Return why the manager would not choose a standby that is in service."""
         return None
 
-    def promotion(self) -> Found:
+    def check_promotion(self) -> Found:
         """Yield why a chosen standby is not promoted."""
         raise NotApplicable
 
-    def following(self) -> Found:
+    def check_following(self) -> Found:
         """Yield why the manager cannot point a standby to the new primary."""
         return ()
 
-    def rejoining(self) -> Found:
+    def check_rejoining(self) -> Found:
         """Yield why an old primary with WAL of its own cannot become a standby."""
         yield Unexamined("whether the old primary is rewound")
 
@@ -117,12 +126,12 @@ class Manager:
         """Return whether a failover calls the user's own scripts, which may redirect a pooler."""
         return False
 
-    def not_understood(self) -> Found:
+    def check_understood(self) -> Found:
         """Yield the settings and states that no rule judges."""
         for server in self.standbys:
             rows = self.state(server).rows("pg_settings")
             changed = {row["name"]: row["changed"] for row in rows if known.AFFECTS_FAILOVER.fullmatch(row["name"])}
-            for setting in known.POSTGRESQL.others(changed, server.name):
+            for setting in known.POSTGRESQL.not_understood(changed, server.name):
                 if server in self.candidates or setting.name in known.AFFECTS_EVERY_STANDBY:
                     yield setting
         if not all(map(self.why_slow, self.candidates)):  # if all are slow, the rule `postgresql-candidate` says so
@@ -130,7 +139,7 @@ class Manager:
                 if self.state(server).rows("pg_is_wal_replay_paused()") and not self.why_stuck(server):
                     yield NotUnderstood("paused_replay", server.name, "if it has paused itself, it cannot be promoted")
 
-    def strangers(self) -> list[str]:
+    def unlisted_members(self) -> list[str]:
         """Return the standbys that the platform file lacks."""
         replaying = [row["application_name"] for row in self.senders if row["is_standby"]]
         surplus = len(replaying) - len(self.servers.followers)
@@ -146,49 +155,57 @@ class Manager:
         named = conninfo_to_dict(state.setting("primary_conninfo")).get("application_name")
         return str(named or state.settings["cluster_name"] or "walreceiver")
 
-    def announced(self, _server: Instance) -> tuple[str, int] | None:
+    def announced_address(self, _server: Instance) -> tuple[str, int] | None:
         """Return the host and the port to which the manager sends the standbys of this server."""
         return None
 
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         """Return why a server would lack synchronous standbys after its promotion."""
-        wanted = StandbyNames.of(self.state(successor).settings[SYNC_STANDBY_NAMES])
+        wanted = StandbyNames.parse(self.state(successor).settings[SYNC_STANDBY_NAMES])
         others = [server for server in self.standbys if server != successor] if wanted.needed else []
-        matching = len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others))
-        left = matching + self.servers.unlisted  # we assume that unlisted servers match
-        if left >= wanted.needed or setting_that_skips_standbys(self.servers.read(read_as_application, successor)):
+        matching = len(others) if "*" in wanted.names else wanted.count_matching(map(self.name_of, others))
+        available = matching + self.servers.unlisted  # we assume that unlisted servers match
+        if available >= wanted.needed or setting_that_skips_standbys(self.servers.read(read_as_application, successor)):
             return None
-        return Finding(f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {left}")
+        return Finding(
+            f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {available}"
+        )
 
     def loses_nothing(self) -> bool:
         """Return whether every commit waits for at least one candidate."""
         settings = self.servers.read(read_as_application, self.servers.leader)
-        wanted = StandbyNames.of(settings[SYNC_STANDBY_NAMES])
+        wanted = StandbyNames.parse(settings[SYNC_STANDBY_NAMES])
         # A commit has reached a candidate unless the other synchronous clients can confirm it by themselves.
-        others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
+        other_confirmers = [
+            row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")
+        ]
         with suppress(NotChecked):  # a candidate whose name we may not read stays among the others
             for name in map(self.name_of, self.candidates):
-                if name in others:
-                    others.remove(name)
-        return not setting_that_skips_standbys(settings) and wanted.count(others) < wanted.needed
+                if name in other_confirmers:
+                    other_confirmers.remove(name)
+        return not setting_that_skips_standbys(settings) and wanted.count_matching(other_confirmers) < wanted.needed
 
-    def to_synchronous(self) -> str:
+    def how_to_make_synchronous(self) -> str:
         """Return advice on making commits wait. It has a command only if commits would survive a standby's loss."""
-        prompt = [server for server in self.candidates if not self.why_slow(server)]
+        prompt_candidates = [server for server in self.candidates if not self.why_slow(server)]
         streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
-        fit = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
-        if len(fit) < 2:
+        usable_names = [
+            name
+            for name in map(self.name_of, prompt_candidates)
+            if name in streaming and re.fullmatch(r"[\w./-]+", name)
+        ]
+        if len(usable_names) < 2:
             needed = "two standbys that keep up, may take over and have plain names"
             return f"first have {needed}, or commits would hang when one is down"
-        others = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
-        if shared := [name for name in fit if name.lower() in others]:
+        non_standbys = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
+        if shared := [name for name in usable_names if name.lower() in non_standbys]:
             return f"first give the archiver or subscriber that streams as {shared[0]} an application_name of its own"
-        if restart := self.state(self.servers.leader).on_command_line(SYNC_STANDBY_NAMES):
+        if restart := self.state(self.servers.leader).fix_if_on_command_line(SYNC_STANDBY_NAMES):
             return restart
-        listed = ", ".join(f'"{name}"' for name in dict.fromkeys(fit))
+        name_list = ", ".join(f'"{name}"' for name in dict.fromkeys(usable_names))
         return (
             "unless a chart or an operator owns the setting, "
-            f"run `ALTER SYSTEM SET {SYNC_STANDBY_NAMES} = 'ANY 1 ({listed})';` "
+            f"run `ALTER SYSTEM SET {SYNC_STANDBY_NAMES} = 'ANY 1 ({name_list})';` "
             f"and {RELOAD_COMMAND} on {self.servers.leader.name}; "
             "commits then hang while all of those standbys are down. "
             "Give each standby such a list of its peers, and reload it, or commits will not wait after a failover"
@@ -214,31 +231,33 @@ class Manager:
         """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
         state = self.state(standby)
         primary = self.state(self.servers.leader).settings
-        low = [name for name in HOT_STANDBY_LIMITS if int(state.settings[name]) < int(primary[name])]
+        too_low = [name for name in HOT_STANDBY_LIMITS if int(state.settings[name]) < int(primary[name])]
         targets = [name for name in _RECOVERY_TARGETS if state.settings.get(name)]
-        if not (low or targets):
+        if not (too_low or targets):
             return None
-        causes = [f"its {name} is below the primary's" for name in low] + [f"it has a {name}" for name in targets]
-        steps = [f"raise {name} to {primary[name]}" for name in low] + [f"remove {name}" for name in targets]
-        does = "has paused its replay" if state.rows("pg_is_wal_replay_paused()") else "will stop its replay"
+        causes = [f"its {name} is below the primary's" for name in too_low] + [f"it has a {name}" for name in targets]
+        steps = [f"raise {name} to {primary[name]}" for name in too_low] + [f"remove {name}" for name in targets]
+        tense = "has paused its replay" if state.rows("pg_is_wal_replay_paused()") else "will stop its replay"
         return Finding(
-            f"{standby.name} {does}, because {' and '.join(causes)}",
+            f"{standby.name} {tense}, because {' and '.join(causes)}",
             f"{' and '.join(steps)} on {standby.name}, and restart it, during which commits may wait for it; "
-            f"never resume its replay, which would {'shut it down' if low else 'promote it'}",
+            f"never resume its replay, which would {'shut it down' if too_low else 'promote it'}",
         )
 
-    def why_refused(self, follower: Instance, successor: Instance) -> Finding | None:
+    def why_cannot_follow(self, follower: Instance, successor: Instance) -> Finding | None:
         """Return why one server could not stream from another."""
-        if (at := self.announced(successor)) and leads_elsewhere(*at, successor, self.state(successor), follower):
+        if (announced := self.announced_address(successor)) and leads_elsewhere(
+            *announced, successor, self.state(successor), follower
+        ):
             fix = "correct Patroni's connect_address and reload it, or repmgr's conninfo and register the node again"
-            return Finding(f"{self.name} announces {successor.name} at {at[0]} port {at[1]}", fix)
+            return Finding(f"{self.name} announces {successor.name} at {announced[0]} port {announced[1]}", fix)
         lines = self.state(successor).rows(HBA_RULES)
-        logins = self._logins(follower, successor)
+        logins = self._replication_logins(follower, successor)
         if any(hba_may_admit(lines, *login) for login in logins):
             return None
         return Finding(f"pg_hba.conf of {successor.name} admits no replication from {follower.name}")
 
-    def _logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
+    def _replication_logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
         """Return each user and address with which a follower may log in to its new primary; empty where not known."""
         # The old primary streams from no server yet, so we assume that it will use its successor's replication user.
         is_primary = follower == self.servers.leader
@@ -250,11 +269,11 @@ class Manager:
             if rows:
                 user = rows[0]["usename"]
                 hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
-                if own := [host for host in (*hosts, follower.address) if dns_cache.is_ip_address(host)]:
-                    return [(user, "" if ip_address(address).is_loopback else address) for address in own]
+                if addresses := [host for host in (*hosts, follower.address) if dns_cache.is_ip_address(host)]:
+                    return [(user, "" if ip_address(address).is_loopback else address) for address in addresses]
         return [("", "")]
 
-    def without_hints(self) -> Found:
+    def check_rewind_prerequisites(self) -> Found:
         """Yield a finding if pg_rewind would refuse the primary's data."""
         settings = self.state(self.servers.leader).settings
         name = self.servers.leader.name
@@ -276,54 +295,3 @@ def has_stalled(sender: Row) -> bool:
     """Return whether a standby has stopped replying. It counts as streaming until wal_sender_timeout."""
     allowed_s = _CONFIRMS_WITHIN_S if sender["lag"] else _REPORTS_WITHIN_S
     return bool((sender["silent_s"] or 0) > allowed_s)
-
-
-def is_loopback(host: str) -> bool:
-    """Return whether a host is a loopback address or a Unix socket, and so differs from machine to machine."""
-    return host in ("localhost", "127.0.0.1", "::1", "0.0.0.0") or host.startswith("/")
-
-
-def runs_on(server: Instance, host: str) -> bool:
-    """Return whether a host's name or address is that of a server."""
-    return server.is_at(host) or (not dns_cache.is_ip_address(host) and server.address in dns_cache.addresses(host))
-
-
-def is_machine_of(servers: Servers, server: Instance, host: str) -> bool:
-    """Return whether a host is a server's machine. If all servers share one, only processes can fail."""
-    return runs_on(server, host) and not all(runs_on(server, host) for server in servers.answers)
-
-
-def leads_elsewhere(host: str, port: int, server: Instance, state: ServerState, follower: Instance) -> bool:
-    """Return whether the address that is announced for a server would lead a follower to something else."""
-    if is_loopback(host) and server.address != follower.address:
-        return True
-    return host == server.address and port not in (server.port, int(state.settings["port"]))
-
-
-def hba_may_admit(lines: list[Row], user: str, address: str) -> bool:
-    """Return whether pg_hba.conf may admit a standby. Groups, patterns and host names get the benefit of the doubt."""
-    for line in lines:
-        if line["error"] or "replication" not in line["database"]:
-            continue
-        is_named = bool({"all", user} & {*line["user_name"]})
-        has_group_or_pattern = any(name.startswith(("+", "/")) for name in line["user_name"])
-        if user and not is_named and not has_group_or_pattern:
-            continue
-        is_comparable = bool(address and line["netmask"])
-        if is_comparable and ip_address(address) not in ip_network(network_of(line), strict=False):
-            continue
-        if line["auth_method"] != "reject":
-            return True
-        surely_rejects = is_named and line["type"] == "host" and (is_comparable or line["address"] == "all")
-        if surely_rejects:
-            return False
-    return False
-
-
-def network_of(line: Row) -> str:
-    """Return the address of a line of pg_hba.conf, with its prefix."""
-    address: str = line["address"]
-    if not line["netmask"]:
-        return address
-    prefix_length = int(ip_address(line["netmask"])).bit_count()
-    return f"{address}/{prefix_length}"

@@ -1,0 +1,153 @@
+"""Describes the requests that log a test user in at any OpenID provider, and out again, without any I/O.
+
+A login uses the password grant, or ZITADEL's session API or forms. Each is a generator that yields requests and is sent
+the responses, so both our asyncio client and Locust can run it. As soon as the provider has a session, the generator
+calls `on_session_opened` with the request that ends it. An *account* is a dict with one user's name and password, and
+the client's id.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Generator
+from dataclasses import replace
+from urllib.parse import urlencode, urlsplit
+
+from chaosblink.clients import quotes
+from chaosblink.products.identity import login_forms
+from chaosblink.products.identity.login import (
+    FORM_HEADERS,
+    MENTIONS_PASSWORD,
+    Authorization,
+    IdentityAway,
+    LoginSteps,
+    OnSessionOpened,
+    Person,
+    Request,
+    Response,
+    Tokens,
+    WrongPassword,
+    json_field,
+    login,
+    raise_if_unavailable,
+    raise_unless_ok,
+    stated_lifetime_s,
+)
+from chaosblink.products.identity.login_ledger import Ledger
+from chaosblink.products.identity.server import discovery_path
+
+_CLIENT_KEYS = {"client_id", "client_secret"}
+"""The values of an account that identify the OAuth client."""
+SESSION_LIFETIME_S = 3600
+"""The lifetime of a session at ZITADEL, in case nothing ends it: twice the longest storm."""
+VIA_PASSWORD_GRANT = "the password grant, without a login page"
+REFUSED_GRANT = re.compile(f"^$|invalid_grant|{MENTIONS_PASSWORD.pattern}", re.IGNORECASE)
+"""The words with which a token endpoint may refuse a password."""
+
+
+def login_steps_for(
+    issuer: str, account: dict[str, str], on_session_opened: OnSessionOpened = lambda _: None
+) -> LoginSteps:
+    """Return the login that fits an account."""
+    if "login_client_token" not in account and account.get("login") != "forms":
+        return password_grant(issuer, account, on_session_opened)
+    return _zitadel_login(account, on_session_opened)
+
+
+def password_grant(
+    issuer: str, account: dict[str, str], on_session_opened: OnSessionOpened = lambda _: None
+) -> LoginSteps:
+    """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
+    configuration = yield Request("discovery", "GET", discovery_path(issuer))
+    token_endpoint = urlsplit(json_field("discovery", configuration, "token_endpoint"))
+    userinfo_endpoint = urlsplit(json_field("discovery", configuration, "userinfo_endpoint"))
+    revocation_endpoint = urlsplit(json.loads(configuration.body).get("revocation_endpoint") or "")
+    # This grant has no session at the provider, so `Tokens.session` keeps the paths for later requests instead.
+    endpoint_paths = {
+        "revoke_at": revocation_endpoint.path,
+        "token_at": token_endpoint.path,
+        "userinfo_at": userinfo_endpoint.path,
+    }
+    user = {key: account[key] for key in account.keys() & {"username", "password"}}
+    granted = yield oauth_client_request(
+        "token", token_endpoint.path, account, **user, grant_type="password", scope="openid"
+    )
+    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.error_reason(granted.body)):
+        raise WrongPassword(f"token:{granted.status}", message)
+    tokens = tokens_after_grant("token", Tokens("", "", session=endpoint_paths, via=VIA_PASSWORD_GRANT), granted)
+    on_session_opened(revocation_request(account, tokens))
+    answer = yield Request(
+        "userinfo", "GET", userinfo_endpoint.path, {"authorization": f"Bearer {tokens.access_token}"}
+    )
+    return replace(tokens, subject=json_field("userinfo", answer, "sub"))
+
+
+def tokens_after_grant(step: str, old_tokens: Tokens, granted: Response) -> Tokens:
+    """Return a login with the tokens of an answer; a refresh token stays unless the provider replaces it."""
+    access = json_field(step, granted, "access_token")
+    new_refresh_token = json.loads(granted.body).get("refresh_token")
+    keeps_old_token = old_tokens.refresh_token and not new_refresh_token  # the answer does not say how long that lasts
+    lifetime_s = 0 if keeps_old_token else stated_lifetime_s(granted)
+    return replace(
+        old_tokens, access_token=access, refresh_token=new_refresh_token or old_tokens.refresh_token, lasts_s=lifetime_s
+    )
+
+
+def _zitadel_login(account: dict[str, str], on_session_opened: OnSessionOpened) -> LoginSteps:
+    """Log in as the application's users do. The first login finds out how, and notes that in the account."""
+    client = {
+        key: account.get(key, "") for key in (*_CLIENT_KEYS, "redirect_uri", "login_client_id", "login_client_token")
+    }
+    person = Person(account["username"], account["password"], session_lifetime_s=SESSION_LIFETIME_S, **client)
+    if "login" not in account:
+        account["login"] = "forms" if (yield from _uses_login_v1(person)) else "page"
+    if account["login"] == "forms":
+        return (yield from login_forms.login(person, on_session_opened))
+    page_at = account.get("login_service", "") if account["login"] == "page" else ""
+    return (yield from login(replace(person, login_page_address=page_at), on_session_opened=on_session_opened))
+
+
+def _uses_login_v1(person: Person) -> Generator[Request, Response, bool]:
+    answer = yield Authorization(person).request()
+    raise_unless_ok("authorize", answer)
+    return login_forms.leads_to_forms(answer)
+
+
+def with_lockout_guard(ledger: Ledger, user: str, login_steps: LoginSteps) -> LoginSteps:
+    """Return a login that is not sent if the user's password has been refused too often or too recently."""
+    earlier_refusals = ledger.permit_attempt(user)
+    try:
+        tokens = yield from login_steps
+    except WrongPassword:
+        ledger.note_refusal(user, earlier_refusals)
+        raise
+    ledger.note_success(user)
+    return tokens
+
+
+def oauth_client_request(step: str, path: str, account: dict[str, str], **form: str) -> Request:
+    """Return a request that the account's client sends."""
+    client = {key: account[key] for key in account.keys() & _CLIENT_KEYS}
+    return Request(step, "POST", path, FORM_HEADERS, urlencode(client | form).encode())
+
+
+def revocation_request(account: dict[str, str], tokens: Tokens) -> Request | None:
+    """Return the request that ends a login by the password grant; None if the provider offers none."""
+    if not (path := tokens.session.get("revoke_at")):
+        return None
+    hint = "refresh_token" if tokens.refresh_token else "access_token"
+    return oauth_client_request(
+        "revoke", path, account, token=tokens.refresh_token or tokens.access_token, token_type_hint=hint
+    )
+
+
+def is_logout_settled(answer: Response) -> bool:
+    """Whether the answer to a login's ending leaves nothing to try again: it is done, unknown, or not supported."""
+    try:
+        raise_if_unavailable("logout", answer)
+    except IdentityAway:
+        return False
+    if answer.status == 400:
+        return bool(re.search(b"invalid_token|invalid_grant|unsupported_token_type", answer.body))
+    return 200 <= answer.status < 400 or answer.status == 404
