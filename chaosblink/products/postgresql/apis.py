@@ -4,7 +4,7 @@ The user rarely says whether an API has TLS, so both schemes are tried. A login 
 
 `service` holds the settings and secrets from PostgreSQL's section of the user's platform file. Their keys begin with
 the `api_name`, as in `patroni_password` or `etcd_ca.crt`. `NotChecked` tells the user which of them is missing.
-`passwords.login` keeps a refused password from being tried again, which could lock its user out.
+`passwords.guard_login` keeps a refused password from being tried again, which could lock its user out.
 """
 
 from __future__ import annotations
