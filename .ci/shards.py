@@ -41,7 +41,7 @@ def main(report: str, what: str, number: int, count: int, rounds: int | None) ->
         return
     if number > count:
         raise PlatformError(f"there is no shard {number} of {count}: count from 1 to {count}")
-    if shard := split([each for each in experiments if not each.broken], count, rounds)[number - 1]:
+    if shard := split([each for each in experiments if not each.why_broken], count, rounds)[number - 1]:
         options = [*part.options(Size()), *([f"--rounds={rounds}"] if rounds else [])]
         click.echo("\n".join([*options, *(each.name for each in shard)]))
 

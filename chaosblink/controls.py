@@ -25,7 +25,7 @@ from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
 from chaosblink import components
-from chaosblink.experiments import methods
+from chaosblink.experiments import journal_redaction, methods
 from chaosblink.experiments.experiment_environment import EXTRACTED_SECRETS_GROUP
 from chaosblink.history import NOTHING_DONE_PREFIX
 from chaosblink.injection import step_checks
@@ -33,10 +33,10 @@ from chaosblink.injection.driver import rollback
 from chaosblink.injection.round_timeline import GO_VARIABLE, add_event, waiting_file_for
 from chaosblink.platforms import PlatformError, in_cluster, open_target
 from chaosblink.platforms.holding import exclusive_use
-from chaosblink.system.environment import CARRIED_SECRET_PREFIX
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
+logger.addFilter(journal_redaction.redact_log_record)  # the toolkit loads this module before it runs any probe
 
 __all__ = [
     "after_activity_control",
@@ -60,10 +60,6 @@ _holds_platform = threading.Event()
 """Set once we hold the platform. Otherwise we must undo nothing, because its faults may be those of another run."""
 _platform_lock = ExitStack()
 """Releases the platform when it is closed."""
-SHORTEST_SECRET = 4
-"""Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
-_secrets: set[str] = set()
-"""Texts that no log and no journal may contain, beside those in the environment."""
 
 
 def configure_control(
@@ -82,7 +78,7 @@ def configure_control(
         probe = {"type": "probe", "name": title, "tolerance": True}
         probe["provider"] = {**provider, "arguments": {"components": [component]}}
         experiment["steady-state-hypothesis"] = {"title": title, "probes": [probe]}
-    _secrets.update(_strings_in(secrets))
+    journal_redaction.remember(secrets)
     if secrets and EXTRACTED_SECRETS_GROUP in secrets:
         # We have replaced the secrets in other controls' arguments with references. The toolkit resolves none of those
         # when it configures a control, so we do it here.
@@ -126,7 +122,7 @@ def after_experiment_control(context: Experiment, state: Any = None, **_: Any) -
     """Mark the end and undo what is still open, however the experiment ended; no secret stays in its journal."""
     add_event("mark", {"text": f"experiment ends: {context['title']}: {(state or {}).get('status', 'unknown')}"})
     if state:
-        state.update(_redacted(state))
+        state.update(journal_redaction.redacted(state))
     if not _holds_platform.is_set():
         return
     try:
@@ -151,13 +147,13 @@ def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None =
 
 def before_method_control(**_: Any) -> None:
     """Wait, in a round, until its clients are ready; from now on an unmet steady state is a deviation."""
-    go = os.environ.get(GO_VARIABLE)
-    if go:
-        waiting_file_for(Path(go)).touch()  # tells the round that the steady state holds, and that we are waiting
+    go_file = os.environ.get(GO_VARIABLE)
+    if go_file:
+        waiting_file_for(Path(go_file)).touch()  # tells the round that the steady state holds, and that we are waiting
 
         def may_begin() -> bool:
             _interrupt_after_sigterm()
-            return Path(go).exists()
+            return Path(go_file).exists()
 
         try:
             until(may_begin, GO_WITHIN_S, "the round is ready for the fault", every=0.02)
@@ -192,42 +188,6 @@ def _probe_failure_text(probe: Run) -> str:
     """Return a probe's name, and its reason if it gave one."""
     name, output = probe["activity"]["name"], probe.get("output")
     return f"{name} ({output})" if isinstance(output, str) else str(name)
-
-
-def _strings_in(secrets: Any) -> list[str]:
-    """Return every text in a `secrets` block."""
-    if isinstance(secrets, dict):
-        return [text for value in secrets.values() for text in _strings_in(value)]
-    return [secrets] if isinstance(secrets, str) else []
-
-
-def _all_secrets() -> set[str]:
-    """Return every secret of the experiment."""
-    return _secrets | {value for name, value in os.environ.items() if name.startswith(CARRIED_SECRET_PREFIX)}
-
-
-def _redacted(value: Any) -> Any:
-    """Return part of a journal without the experiment's secrets."""
-    if isinstance(value, dict):
-        return {key: _redacted(inner) for key, inner in value.items()}
-    if isinstance(value, (list, tuple)):
-        return [_redacted(inner) for inner in value]
-    if isinstance(value, str):
-        for secret in sorted(_all_secrets(), key=len, reverse=True):  # one may be part of another
-            value = value.replace(secret, "***") if len(secret) >= SHORTEST_SECRET else value
-    return value
-
-
-def _without_secrets(record: logging.LogRecord) -> bool:
-    """Remove the experiment's secrets from a line of the log."""
-    if _all_secrets():
-        record.msg, record.args = _redacted(record.getMessage()), None
-        if record.exc_info:
-            record.exc_text = _redacted(logging.Formatter().formatException(record.exc_info))
-    return True
-
-
-logger.addFilter(_without_secrets)  # when the toolkit loads this module, it has not run any probe
 
 
 def _remember_sigterm() -> None:

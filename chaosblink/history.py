@@ -267,9 +267,9 @@ _LARGE_FILE_BYTES = 4_000_000
 _ENCODER = json.JSONEncoder(separators=(",", ":"), default=asdict)
 
 
-def append_records(path: Path, records: Iterable[Any]) -> None:
+def append_records(file: Path, records: Iterable[Any]) -> None:
     """Append records (dataclasses of this module) as JSON lines."""
-    with path.open("a", encoding="utf-8") as lines:
+    with file.open("a", encoding="utf-8") as lines:
         for record in records:
             lines.write(without_known_secrets(to_json_line(record)))
 
@@ -281,48 +281,48 @@ def to_json_line(record: Any) -> str:
     return _ENCODER.encode(fields) + "\n"
 
 
-def read_operations(path: Path) -> list[Operation]:
+def read_operations(file: Path) -> list[Operation]:
     """Return a history, without a last line that a kill has cut short. HistoryError on a foreign line."""
-    operations = _read_records(path, Operation)
+    operations = _read_records(file, Operation)
     for number, op in enumerate(operations, start=1):
         if op.outcome not in ("ok", "fail", "unknown"):
-            raise HistoryError(f"{path.name}, line {number}: the outcome is not ok, fail or unknown")
+            raise HistoryError(f"{file.name}, line {number}: the outcome is not ok, fail or unknown")
         has_times = isinstance(op.start, int | float) and isinstance(op.end, int | float)
         if not has_times or op.end < op.start:
-            raise HistoryError(f"{path.name}, line {number}: the operation does not end after its start")
+            raise HistoryError(f"{file.name}, line {number}: the operation does not end after its start")
     return operations
 
 
-def read_events(path: Path) -> list[Event]:
+def read_events(file: Path) -> list[Event]:
     """Return every complete line of a timeline, in order of time. HistoryError on a foreign line."""
-    return sorted(_read_records(path, Event), key=lambda event: event.at)
+    return sorted(_read_records(file, Event), key=lambda event: event.at)
 
 
-def read_final_reads(path: Path) -> list[FinalRead]:
+def read_final_reads(file: Path) -> list[FinalRead]:
     """Return every complete line of the final reads. HistoryError on a foreign line."""
-    return _read_records(path, FinalRead)
+    return _read_records(file, FinalRead)
 
 
-def read_event_reads(path: Path) -> list[EventRead]:
+def read_event_reads(file: Path) -> list[EventRead]:
     """Return every complete line of the event reads. HistoryError on a foreign line."""
-    return _read_records(path, EventRead)
+    return _read_records(file, EventRead)
 
 
-def read_transfers(path: Path) -> list[Transfer]:
+def read_transfers(file: Path) -> list[Transfer]:
     """Return every complete line of the transfers. HistoryError on a foreign line."""
-    return _read_records(path, Transfer)
+    return _read_records(file, Transfer)
 
 
-def read_arrivals(path: Path) -> list[Arrival]:
+def read_arrivals(file: Path) -> list[Arrival]:
     """Return the people of a load that arrives at a rate. OSError or ValueError if the file cannot be read."""
-    return _read_records(path, Arrival)
+    return _read_records(file, Arrival)
 
 
-def read_requests(path: Path) -> list[dict[str, Any]]:
+def read_requests(file: Path) -> list[dict[str, Any]]:
     """Return every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
-    with path.open(encoding="utf-8") as lines:
+    with file.open(encoding="utf-8") as lines:
         requests = (json.loads(line) for line in lines if line.endswith("\n"))
-        if path.stat().st_size > _LARGE_FILE_BYTES:
+        if file.stat().st_size > _LARGE_FILE_BYTES:
             return [_interned(request) for request in requests]
         return list(requests)
 
@@ -330,17 +330,17 @@ def read_requests(path: Path) -> list[dict[str, Any]]:
 class Tail:
     """The lines that are appended to a file from now on; with `from_start`, its earlier lines too."""
 
-    def __init__(self, path: Path, from_start: bool = False) -> None:
-        self._path = path
-        self._offset = path.stat().st_size if path.exists() and not from_start else 0
+    def __init__(self, file: Path, from_start: bool = False) -> None:
+        self._file = file
+        self._offset = file.stat().st_size if file.exists() and not from_start else 0
 
     def new_lines(self, skip_torn: bool = True) -> Iterator[dict[str, Any]]:
         """Yield the complete lines since the last call. A full disk may tear one; without `skip_torn`, that raises."""
-        if not self._path.exists():
+        if not self._file.exists():
             return
-        with self._path.open("rb") as file:
-            file.seek(self._offset)
-            for line in takewhile(lambda line: line.endswith(b"\n"), file):
+        with self._file.open("rb") as lines:
+            lines.seek(self._offset)
+            for line in takewhile(lambda line: line.endswith(b"\n"), lines):
                 self._offset += len(line)
                 try:
                     yield json.loads(line)
@@ -358,31 +358,31 @@ def _interned(value: Any) -> Any:
     return [*map(_interned, value)] if isinstance(value, list) else value
 
 
-def _read_records(path: Path, shape: type[Record]) -> list[Record]:
-    """Return a file's complete lines as records of this shape; none if the file is missing."""
+def _read_records(file: Path, record_class: type[Record]) -> list[Record]:
+    """Return a file's complete lines as records of this class; none if the file is missing."""
     import msgspec  # the programs that only write a history do not need it
 
-    if not path.exists():
+    if not file.exists():
         return []
-    if path.stat().st_size > _LARGE_FILE_BYTES:
-        return list(_line_by_line(path, shape))
-    complete_lines = path.read_bytes().rpartition(b"\n")[0]
+    if file.stat().st_size > _LARGE_FILE_BYTES:
+        return list(_line_by_line(file, record_class))
+    complete_lines = file.read_bytes().rpartition(b"\n")[0]
     # msgspec is ten times as fast, but too lenient. At any doubt, fall back to the reader that names the wrong line.
     with suppress(msgspec.DecodeError, ValueError, TypeError):
         first_line = complete_lines.partition(b"\n")[0]
-        shape(**json.loads(first_line))  # raises for an unknown key, which msgspec would ignore
-        records = msgspec.json.Decoder(shape).decode_lines(complete_lines)
+        record_class(**json.loads(first_line))  # raises for an unknown key, which msgspec would ignore
+        records = msgspec.json.Decoder(record_class).decode_lines(complete_lines)
         if len(records) == complete_lines.count(b"\n") + 1:  # otherwise msgspec has skipped an empty line
             return records
-    return list(_line_by_line(path, shape))
+    return list(_line_by_line(file, record_class))
 
 
-def _line_by_line(path: Path, shape: type[Record]) -> Iterator[Record]:
-    with path.open(encoding="utf-8") as lines:
+def _line_by_line(file: Path, record_class: type[Record]) -> Iterator[Record]:
+    with file.open(encoding="utf-8") as lines:
         for number, line in enumerate(lines, start=1):
             if not line.endswith("\n"):
                 return
             try:
-                yield shape(**_interned(json.loads(line)))
+                yield record_class(**_interned(json.loads(line)))
             except (ValueError, TypeError) as error:
-                raise HistoryError(f"{path.name}, line {number}: {error}") from None
+                raise HistoryError(f"{file.name}, line {number}: {error}") from None

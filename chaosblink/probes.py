@@ -139,13 +139,13 @@ def another_leads(component: str, within: float = 30.0) -> bool:
     target = _target()
     servers = _servers_of(component)
     open_faults = map(journal.load, journal.open_faults(target))
-    hit = {victim.instance for fault in open_faults for victim in fault.victims}
+    victims = {victim.instance for fault in open_faults for victim in fault.victims}
 
-    def led() -> bool:
-        return any(servers.role(each) == servers.leading for each in servers.instances() if each.name not in hit)
+    def another_server_leads() -> bool:
+        return any(servers.role(each) == servers.leading for each in servers.instances() if each.name not in victims)
 
     try:
-        until(led, within, f"another server leads {component}", every=0.5)
+        until(another_server_leads, within, f"another server leads {component}", every=0.5)
     except Timeout as timeout:
         add_event("mark", {"text": str(timeout)})
         return False
@@ -175,12 +175,12 @@ def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     dead = {victim.instance for fault in deadly_faults for victim in fault.victims}
     servers = _servers_of(electors)
 
-    def announced() -> bool:
+    def no_elector_names_one() -> bool:
         named_leaders = (servers.answer(each).views.values() for each in servers.instances())
         return not any(map(dead.intersection, named_leaders))
 
     with suppress(Timeout):  # the checkers deal with an elector that never learns of it
-        until(lambda: not dead or announced(), within, "no elector names the dead server", every=0.2)
+        until(lambda: not dead or no_elector_names_one(), within, "no elector names the dead server", every=0.2)
 
 
 def clients_are_served() -> bool:
@@ -202,8 +202,8 @@ def runs_again(within: float = BACK_OFF_S) -> float:
     """Wait until a kubelet has restarted every killed server that is not held down; return the seconds it took."""
     target = _target()
     began = time.monotonic()
-    kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
-    kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
+    kills = [fault for fault in map(journal.load, journal.open_faults(target)) if fault.fault == "kill"]
+    kills = [fault for fault in kills if not fault.arguments.get("stays_down")]
     with errors_fail_activity():
         until(lambda: not any(driver.residue_of(target, each) for each in kills), within, "the victim runs", every=0.5)
     return round(time.monotonic() - began, 3)

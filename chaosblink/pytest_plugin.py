@@ -4,7 +4,7 @@ pytest loads it in every project, so it imports `testing` only when a test uses 
 the rest of BlinkChaos, so it must work with Python 3.10 and pytest 7 alone.
 
 Usually each use of the fixture starts a `chaosblink run`. But such a run may also start pytest after its own faults, so
-that the user's tests can check what it has recorded. That run is then *under way*.
+that the user's tests can check what it has recorded. We call that the *enclosing* run.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ ENCLOSING_RUN = "chaosblink_session"
 """The attribute of pytest's configuration with the `chaosblink run` after whose rounds the tests run."""
 SESSION_FOLDER = pytest.StashKey[Path]()
 """The folder that a session shares with its xdist workers and its runs. It exists only once it is needed."""
-_CALLS: pytest.StashKey[CurrentTest] = pytest.StashKey()
+_CURRENT_TEST: pytest.StashKey[CurrentTest] = pytest.StashKey()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -62,9 +62,12 @@ def chaos(pytestconfig: pytest.Config) -> Chaos:
     """Inject faults under load: `chaos.run(EXPERIMENT)`, or `with chaos.during(EXPERIMENT) as fault`."""
     from .testing.chaos import Chaos, CurrentTest
 
-    calls = pytestconfig.stash.setdefault(_CALLS, CurrentTest())
+    current_test = pytestconfig.stash.setdefault(_CURRENT_TEST, CurrentTest())
     return Chaos(
-        pytestconfig, pytestconfig.stash[SESSION_FOLDER], getattr(pytestconfig, ENCLOSING_RUN, None), calls=calls
+        pytestconfig,
+        pytestconfig.stash[SESSION_FOLDER],
+        getattr(pytestconfig, ENCLOSING_RUN, None),
+        current_test=current_test,
     )
 
 
@@ -83,8 +86,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
     if hasattr(item.config, ENCLOSING_RUN):
         vars(report)["chaos_experiment"] = str(getattr(getattr(item, "cls", None), "experiment", ""))
-    if _CALLS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
-        item.config.stash[_CALLS].annotate(item, report)
+    if _CURRENT_TEST in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
+        item.config.stash[_CURRENT_TEST].annotate(item, report)
 
 
 class _Reporter:
@@ -114,16 +117,18 @@ class _Reporter:
 
     def _conclude(self, session: pytest.Session, fail: Callable[[str, str], None]) -> None:
         self._concluded = True
-        shared = session.config.stash[SESSION_FOLDER]
-        under_way = getattr(session.config, ENCLOSING_RUN, None)
-        if not under_way and not shared.exists():  # no test has used the fixture
+        session_folder = session.config.stash[SESSION_FOLDER]
+        enclosing_run = getattr(session.config, ENCLOSING_RUN, None)
+        if not enclosing_run and not session_folder.exists():  # no test has used the fixture
             return
         from .testing import conclusion
 
-        if under_way:
-            conclusion.record_in_enclosing_run(under_way.folder, self._reports)
+        if enclosing_run:
+            conclusion.record_in_enclosing_run(enclosing_run.folder, self._reports)
         else:
-            session.exitstatus, self._summary = conclusion.conclude(shared, self._reports, session.exitstatus, fail)
+            session.exitstatus, self._summary = conclusion.conclude(
+                session_folder, self._reports, session.exitstatus, fail
+            )
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         if self._summary:

@@ -18,7 +18,7 @@ from math import ceil
 
 import click
 
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.instances import PlatformError
 from chaosblink.runs.rates import QUARTER_PACE, USUAL_LOAD
@@ -135,7 +135,7 @@ class Experiments(Part):
 
     def steps(self, size: Size, values: Sequence[str] = ()) -> list[Step]:
         rounds = size.rounds if self.is_gate else self.rounds
-        usable = [each for each in self.chosen(size) if not each.broken]
+        usable = [each for each in self.chosen(size) if not each.why_broken]
         count = ceil(shards.seconds(usable, rounds) / (_KIND_STEP_S if self.on_kind else _STEP_S))
         run = [*CHAOSBLINK, "run", *self.options(size), *values, *([f"--rounds={rounds}"] if rounds else [])]
         if self.is_gate and size.gate_zitadel:
@@ -152,7 +152,7 @@ class Experiments(Part):
 
     def _wanted(self, size: Size) -> list[Experiment]:
         """Return its experiments on any machine, with the crashes that its switchovers are compared with."""
-        own = [each for each in _every() if each.broken or self.includes(each)]
+        own = [each for each in _every() if each.why_broken or self.includes(each)]
         if size.only:
             return [each for each in own if each.name in size.only]
         lacking = shards.crashes_for(own) - {each.name for each in own}
@@ -164,7 +164,7 @@ class Experiments(Part):
 
 @cache
 def _every() -> list[Experiment]:
-    return list(experiment.read_installed(lambda line: click.echo(line, err=True)))
+    return list(experiment_file.read_installed(lambda line: click.echo(line, err=True)))
 
 
 def _is_default(each: Experiment) -> bool:

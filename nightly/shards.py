@@ -15,7 +15,7 @@ UNKNOWN_S = 120
 
 def seconds(experiments: Sequence[Experiment], rounds: int | None) -> int:
     """Return how long the planned rounds of these experiments take."""
-    return sum((each.seconds or UNKNOWN_S) * (rounds or each.rounds) for each in experiments)
+    return sum((each.round_s or UNKNOWN_S) * (rounds or each.rounds) for each in experiments)
 
 
 def split(experiments: Sequence[Experiment], count: int, rounds: int | None) -> list[list[Experiment]]:

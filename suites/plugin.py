@@ -238,7 +238,7 @@ def _options(config: pytest.Config) -> Options:
     """Return what was chosen; a seed that is drawn stays the same from the order of the tests to the run's plan."""
     chosen: dict[str, Any] = {option.name: getattr(config.option, option.name) for option in CHOICES}
     chosen = {name: tuple(value) if isinstance(value, list) else value for name, value in chosen.items()}
-    options = Options(**chosen).settled()
+    options = Options(**chosen).with_seed_and_known_failures()
     config.option.seed = options.seed
     return options
 

@@ -12,6 +12,7 @@ from chaosblink.cli import (
     cluster_commands,
     completion,
     conformance_command,
+    report_commands,
     run_commands,
     showing,
     signoff_commands,
@@ -34,8 +35,8 @@ TASKS: CommandsByTask = {
         run_commands.rollback: "Undo every fault that a run left behind.",
     },
     "Decide on a release": {
-        run_commands.report: "Judge a run again and write its report.",
-        run_commands.combine: "Join several runs into one report.",
+        report_commands.report: "Judge a run again and write its report.",
+        report_commands.combine: "Join several runs into one report.",
         signoff_commands.compare: "Say which figures really changed between two runs.",
         signoff_commands.sign: "Record and sign your decision on a run.",
         signoff_commands.verify: "Check a run's signature and list what has changed since.",

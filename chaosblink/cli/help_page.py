@@ -55,11 +55,11 @@ class GroupListedByTask(OneLineErrorGroup):
         """Every command by its name."""
         by_name: dict[str, click.Command] = {}
         for tasks in self._all_tasks:
-            for lines in tasks.values():
-                by_name |= {str(command.name): command for command in lines}
+            for commands in tasks.values():
+                by_name |= {str(command.name): command for command in commands}
         return by_name
 
-    def advisable(self) -> Container[str]:
+    def recommendable_commands(self) -> Container[str]:
         """Return the commands that an error may recommend. Load none for that, because loading may have failed."""
         loaded: Container[str] = vars(self).get("commands", ())
         return loaded

@@ -62,8 +62,8 @@ def describe_only_candidate(where: dict[str, str]) -> str:
     if choices or clusters:
         rule = "a cluster is touched only if it is named; " if clusters else ""
         raise PlatformError(f"{rule}choose what to describe: {', or '.join([*choices, *clusters])}")
-    seen = [_no_containers(survey)] if where else [_no_containers(survey), _no_cluster(contexts)]
-    raise PlatformError(f"nothing was found: {', and '.join(seen)}; {BY_HAND}")
+    reasons = [_no_containers(survey)] if where else [_no_containers(survey), _no_cluster(contexts)]
+    raise PlatformError(f"nothing was found: {', and '.join(reasons)}; {BY_HAND}")
 
 
 def _no_containers(survey: _Survey) -> str:

@@ -65,7 +65,7 @@ def _printable_content(chosen: Experiment) -> dict[str, Any]:
 
 def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
     """Return the promises that would judge the experiment."""
-    from chaosblink.experiments import for_platform
+    from chaosblink.experiments import file_promises
     from chaosblink.experiments.methods import FileSettings
     from chaosblink.judgement import promises
 
@@ -74,7 +74,7 @@ def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
         place = "local"
     else:
         servers_by_kind = {kind: len(part.servers) for kind, part in parts.items()}
-        all_promises = for_platform.promises_for([chosen], FileSettings(parts.content), servers_by_kind)
+        all_promises = file_promises.promises_for([chosen], FileSettings(parts.content), servers_by_kind)
         place = next(iter(parts.values())).place
     # A promise's bound may depend on where the servers run, and `on` selects it.
     experiments_with_promises = {name for promise in all_promises for name in promise.experiments}

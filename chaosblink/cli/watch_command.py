@@ -64,5 +64,4 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
             context.invoke(run, **defaults | choices)
         except SystemExit as ended:
             code = ended.code
-    command_succeeded = users_command.failure == ""  # it is None if the command never ran
-    sys.exit(code or (0 if command_succeeded else 1))
+    sys.exit(code or (0 if users_command.succeeded else 1))

@@ -1,4 +1,4 @@
-"""Reads and checks the parts of a Chaos Toolkit file for `experiment.py`: its steps, victims, stages and settings.
+"""Reads and checks the parts of a Chaos Toolkit file for `experiment_file`: its steps, victims, stages and settings.
 
 A victim is the selector of the servers that an action hits, such as `COMPONENT/primary`. `our_actions` are the
 providers of the steps that call `chaosblink.actions`. `configuration` has the values for each `${name}` in the file.

@@ -1,11 +1,12 @@
 """Lists the experiments that a platform file allows, and chooses among them by the options of a run.
 
-A platform file describes the user's servers, and `parts` are its entries, by kind of server. `FileSettings` reads its
-bounds, such as the accepted outage `back_within`. `resolver` calls this module for `run --platform FILE`.
+A platform file describes the user's servers, and `parts` are its entries, one for each component, such as a database.
+`FileSettings` reads its bounds, such as the accepted outage `back_within`. `resolver` calls this module for `run
+--platform FILE`.
 
 There are three sources of experiments:
 
-- A *shared method* is a template for one fault, such as `kill`. `for_platform` applies it to each kind of server.
+- A *shared method* is a template for one fault, such as `kill`. `for_platform` applies it to each component.
 - `single_points` generates those that take servers away, to find a single point of failure.
 - The user may name an experiment file of their own.
 """
@@ -22,12 +23,20 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.other_servers import is_other_server
-from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
+from chaosblink.experiments import (
+    experiment_file,
+    for_platform,
+    method_files,
+    methods,
+    refusals,
+    selection,
+    single_points,
+)
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
-from chaosblink.experiments.experiment_environment import with_variables
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.variables import check_used
+from chaosblink.experiments.unused_variables import check_used
+from chaosblink.experiments.variables import with_variables
 from chaosblink.experiments.watched_maintenance import NAME as WATCHED
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.method_settings import EXPERIMENTS
@@ -41,34 +50,40 @@ _TYPO_SIMILARITY = 0.92
 def generated_experiments(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
     """Return all generated experiments by name. `storm_s` is the length of the one that injects random faults.
 
-    Those for kinds of server that the file lacks are included, so that naming one gets a reason and not "unknown".
+    Those for components that the file lacks are included, so that naming one gets a reason and not "unknown".
     """
-    installed_kinds = [kind for kind in components.platform_file_kinds() if kind in installed("components")]
+    installed_components = [
+        component for component in components.platform_file_kinds() if component in installed("components")
+    ]
     # The file's `other` servers are not products that we know, so no method applies to them.
-    kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other_server(kind))
-    from_methods = for_platform.experiments_from_methods(FileSettings(usable_entries(parts).content), kinds, storm_s)
+    all_components = dict.fromkeys(
+        component for component in (*installed_components, *parts) if not is_other_server(component)
+    )
+    from_methods = for_platform.experiments_from_methods(
+        FileSettings(usable_entries(parts).content), all_components, storm_s
+    )
     return from_methods | single_points.experiments(usable_entries(parts))
 
 
 def choose_experiments(
-    parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None
+    parts: Parts, options: Options, warn: Callable[[str], None] = lambda _: None
 ) -> list[Experiment]:
     """Return the experiments that the options name, or else the default ones that the file allows."""
-    experiment.check_vars_have_experiment(options)
-    storm_s = experiment.requested_storm_s(options)
+    selection.check_vars_have_experiment(options)
+    storm_s = selection.requested_storm_s(options)
     generated = generated_experiments(parts, storm_s)
-    description = FileSettings(parts.content)
+    file_settings = FileSettings(parts.content)
 
     def find(name: str) -> Experiment:
         built_in = generated.get(name) or single_points.one_server_placeholder(name, parts)
-        return built_in or _read_users_experiment(name, options, description)
+        return built_in or _read_users_experiment(name, options, file_settings)
 
     named_files = [Path(name).stem for name in options.experiments]
     _check_names(parts, [*generated, WATCHED, *named_files])
     if options.experiments:
-        named = experiment.find_named(options, find)
+        named = selection.find_named(options, find)
         has_variables = options.variables or options.var_files
-        return _apply_variables(named, options, description, complain) if has_variables else named
+        return _apply_variables(named, options, file_settings, warn) if has_variables else named
     if storm_s:
         return [generated["storm"]] if "storm" in generated else []
     if options.everything:
@@ -81,16 +96,16 @@ def choose_experiments(
     return runnable
 
 
-def _read_users_experiment(path: str, options: Options, description: FileSettings) -> Experiment:
+def _read_users_experiment(path: str, options: Options, file_settings: FileSettings) -> Experiment:
     """Return the experiment in a user's file; PlatformError if `path` is no file."""
     if not Path(path).is_file():
-        of_a_plugin = experiment.find(path)  # raises the error for a name that does not exist at all
+        of_a_plugin = experiment_file.find(path)  # raises the error for a name that does not exist at all
         why = f"{path} cannot be run with --platform: {refusals.why_only_for_plugin_platform(of_a_plugin)}"
         raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
-    own = experiment.find(path, options.variables, options.var_files, description)
-    back_within = description.settings(own.component, own.name).back_within
+    own = experiment_file.find(path, options.variables, options.var_files, file_settings)
+    back_within = file_settings.settings(own.component, own.name).back_within
     # An entry of a platform file is a single replica set, so the plan has none to choose.
-    return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
+    return replace(own, set_number=1, name_as_typed=own.file.name, back_within_s=back_within)
 
 
 def _check_names(parts: Parts, known: list[str]) -> None:
@@ -117,42 +132,42 @@ def _without_numbers(name: str) -> str:
 
 
 def _apply_variables(
-    named: list[Experiment], options: Options, description: FileSettings, complain: Callable[[str], None]
+    named: list[Experiment], options: Options, file_settings: FileSettings, warn: Callable[[str], None]
 ) -> list[Experiment]:
-    """Give `--var` and `--var-file` to the generated experiments, and `complain` of values that none of them reads.
+    """Give `--var` and `--var-file` to the generated experiments, and `warn` of values that none of them reads.
 
     A user's own experiment got its values when its file was read.
     """
-    templates = {each.name: _template(each, description) for each in named if not each.has_file}
+    templates = {each.name: _template(each, file_settings) for each in named if not each.has_file}
     filled = {name: with_variables(each, options.variables, options.var_files) for name, each in templates.items()}
     contents_or_files = [templates.get(each.name, each.file) for each in named]
-    check_used(options.variables, contents_or_files, complain, options.var_files, description)
+    check_used(options.variables, contents_or_files, warn, options.var_files, file_settings)
 
     def with_new_values(original: Experiment) -> Experiment:
         has_settings = original.name in templates and "configuration" in templates[original.name]
         if not has_settings:
             return original
-        parsed = experiment.from_content(original.file, filled[original.name])
+        parsed = experiment_file.from_content(original.file, filled[original.name])
         return replace(original, content=parsed.content, title=parsed.title, staging=parsed.staging)
 
     return [with_new_values(each) for each in named]
 
 
-def _template(generated: Experiment, description: FileSettings) -> dict[str, Any]:
+def _template(generated: Experiment, file_settings: FileSettings) -> dict[str, Any]:
     """Generate an experiment's content again, with every `${name}` in it. Parsing has replaced those of numbers."""
     if not generated.method:
         return generated.content
     # A method makes one experiment for each role that it hits, such as leader and follower.
-    roles = methods.shared_methods()[generated.method].roles(generated.component)
+    roles = method_files.shared_methods()[generated.method].roles(generated.component)
     content_by_name = dict(
-        methods.generate_experiment(generated.method, generated.component, role, description) for role in roles
+        methods.generate_experiment(generated.method, generated.component, role, file_settings) for role in roles
     )
     return content_by_name.get(generated.name, generated.content)
 
 
 def usable_entries(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
     """Return the file without the entries that depend on a missing one, such as a pooler without its database."""
-    incomplete = {kind: why for kind in parts if (why := refusals.missing_entry(kind, parts))}
-    for kind, why in incomplete.items():
-        progress(f"{components.SERVER_CLASSES[kind].title} is not tried: {why}")
-    return Parts({kind: entry for kind, entry in parts.content.items() if kind not in incomplete})
+    incomplete = {component: why for component in parts if (why := refusals.missing_entry(component, parts))}
+    for component, why in incomplete.items():
+        progress(f"{components.SERVER_CLASSES[component].title} is not tried: {why}")
+    return Parts({component: entry for component, entry in parts.content.items() if component not in incomplete})

@@ -52,7 +52,7 @@ class Options:
         """Whether the run cannot pass without every chosen experiment, because the user has named them."""
         return bool(self.experiments or self.storm) and not self.if_possible
 
-    def settled(self) -> Options:
+    def with_seed_and_known_failures(self) -> Options:
         """Return the options with a seed, and with the content of the `--known` file, which a Job could not read."""
         from chaosblink.experiments import seeds  # `--help` does not need its imports
 

@@ -66,24 +66,24 @@ def in_run_order(experiments: Iterable[Experiment], seed: int | None) -> list[Ex
     )
 
 
-def plan_rounds(experiments: Iterable[Experiment], options: Options, platform: str = "") -> list[PlannedRound]:
+def plan_rounds(experiments: Iterable[Experiment], options: Options, platform_options: str = "") -> list[PlannedRound]:
     """Return the plan, in the order in which it is run: all rounds of an experiment together.
 
     The same arguments give the same plan. Each round draws from its own generator, so that leaving out an experiment
-    or asking for more rounds changes nothing in the others. `platform` are the options that name it on a command line.
+    or asking for more rounds changes nothing in the others. `platform_options` select the platform in a command.
     """
     planned = []
     for each in in_run_order(experiments, options.seed):
         rounds = range(1, (options.rounds or each.rounds) + 1)
         wanted = rounds if options.only_round is None else [options.only_round]
-        planned += [_plan_round(each, number, options, platform) for number in wanted]
+        planned += [_plan_round(each, number, options, platform_options) for number in wanted]
     return planned
 
 
-def _plan_round(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
+def _plan_round(experiment: Experiment, number: int, options: Options, platform_options: str) -> PlannedRound:
     name = experiment.name
     generator = random.Random(f"{options.seed}/{name}/{number}")
-    command = _repeat_command(experiment, number, options, platform)
+    command = _repeat_command(experiment, number, options, platform_options)
     return PlannedRound(
         experiment=name,
         round=number,
@@ -95,13 +95,13 @@ def _plan_round(experiment: Experiment, number: int, options: Options, platform:
     )
 
 
-def _repeat_command(experiment: Experiment, number: int, options: Options, platform: str) -> str:
+def _repeat_command(experiment: Experiment, number: int, options: Options, platform_options: str) -> str:
     """Return the command line that repeats one round."""
     if isinstance(experiment, Maintenance):  # the round of `chaosblink watch`, whose command the user must fill in
         kept = shlex.join(Options(weakened=options.weakened, load=options.load).arguments())
-        return " ".join(filter(None, ["chaosblink watch", kept, platform, "-- COMMAND"]))
+        return " ".join(filter(None, ["chaosblink watch", kept, platform_options, "-- COMMAND"]))
     again = Options(
-        experiments=(experiment.argument,),
+        experiments=(experiment.command_line_name,),
         seed=options.seed,
         only_round=number,
         weakened=options.weakened,
@@ -111,7 +111,7 @@ def _repeat_command(experiment: Experiment, number: int, options: Options, platf
     )
     if options.storm:  # `--storm` takes no experiment's name
         again = replace(again, experiments=(), storm=options.storm)
-    return f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform}".rstrip()
+    return f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform_options}".rstrip()
 
 
 def _path_for_user(file: str) -> str:

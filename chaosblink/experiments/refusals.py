@@ -15,7 +15,7 @@ from chaosblink import components, faults
 from chaosblink.components.other_servers import SERVERS_KEY, is_other_server
 from chaosblink.experiments.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.single_points import SinglePointExperiment
+from chaosblink.experiments.single_point_steps import SinglePointExperiment
 from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.staged import NEEDS_LOCAL
 from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, Service
@@ -48,45 +48,49 @@ class UnopenedCluster(FileTarget):
         return self._refusal(fault, self._granted)
 
 
-def why_refused(chosen: Experiment, target: Target, options: Options | None = None) -> str:
+def why_refused(experiment: Experiment, target: Target, options: Options | None = None) -> str:
     """Return why an experiment cannot be run on a platform, or why these options leave it out."""
-    if isinstance(chosen, Maintenance):  # it needs no fault
-        return chosen.file_lacks
-    why = _on_file_target(chosen, target) if isinstance(target, FileTarget) else _on_installed_platform(chosen, target)
-    if why := why or _missing_server(chosen, target):
+    if isinstance(experiment, Maintenance):  # it needs no fault
+        return experiment.platform_file_lacks
+    why = (
+        _on_file_target(experiment, target)
+        if isinstance(target, FileTarget)
+        else _on_installed_platform(experiment, target)
+    )
+    if why := why or _missing_server(experiment, target):
         return why
     # `--all` leaves out what this machine is too small for. An experiment that the user names runs on any machine.
     if options and options.everything and not options.slow_machine:
-        return target.too_small(chosen.kind_cores)
+        return target.too_small(experiment.kind_cores)
     return ""
 
 
-def _on_file_target(chosen: Experiment, target: FileTarget) -> str:
+def _on_file_target(experiment: Experiment, target: FileTarget) -> str:
     """Ask the file before the servers, so that a list of experiments needs no account."""
-    if isinstance(chosen, SinglePointExperiment):
-        return what_file_lacks(chosen, target.parts) or chosen.refused or fault_refusal(chosen, target)
+    if isinstance(experiment, SinglePointExperiment):
+        return what_file_lacks(experiment, target.parts) or experiment.why_refused or fault_refusal(experiment, target)
     return (
-        what_file_lacks(chosen, target.parts)
-        or fault_refusal(chosen, target)
-        or place_refusal(chosen, target)
-        or next((target.why_absent(name) for name in _components(chosen) if name not in target.parts), "")
-        or _restart_refusal(chosen, target)
+        what_file_lacks(experiment, target.parts)
+        or fault_refusal(experiment, target)
+        or place_refusal(experiment, target)
+        or next((target.why_absent(name) for name in _components(experiment) if name not in target.parts), "")
+        or _restart_refusal(experiment, target)
     )
 
 
-def _on_installed_platform(chosen: Experiment, target: Target) -> str:
+def _on_installed_platform(experiment: Experiment, target: Target) -> str:
     return (
-        place_refusal(chosen, target)
-        or next((target.why_absent(name) for name in _components(chosen) if not target.instances(name)), "")
-        or _restart_refusal(chosen, target)
-        or _service_refusal(chosen, target)
-        or fault_refusal(chosen, target)
+        place_refusal(experiment, target)
+        or next((target.why_absent(name) for name in _components(experiment) if not target.instances(name)), "")
+        or _restart_refusal(experiment, target)
+        or _service_refusal(experiment, target)
+        or fault_refusal(experiment, target)
     )
 
 
-def _missing_server(chosen: Experiment, target: Target) -> str:
+def _missing_server(experiment: Experiment, target: Target) -> str:
     """Return which of the servers that the experiment names is missing, so that no fault comes before that error."""
-    steps = [step.get("provider", {}) for step in chosen.content.get("method", ())]
+    steps = [step.get("provider", {}) for step in experiment.content.get("method", ())]
     our_actions = [each for each in steps if each.get("module") == "chaosblink.actions"]
     victims = [str(each.get("arguments", {}).get("victim")) for each in our_actions]
     # `COMPONENT/=NAME` selects a server by its name. One with a `${variable}` is known only in the round.
@@ -101,96 +105,102 @@ def _missing_server(chosen: Experiment, target: Target) -> str:
     return ""
 
 
-def _components(chosen: Experiment) -> list[str]:
-    return [name for name in (*chosen.tags, chosen.component) if name in components.SERVER_CLASSES]
+def _components(experiment: Experiment) -> list[str]:
+    return [name for name in (*experiment.tags, experiment.component) if name in components.SERVER_CLASSES]
 
 
-def place_refusal(chosen: Experiment, target: Target) -> str:
+def place_refusal(experiment: Experiment, target: Target) -> str:
     """Return why an experiment needs another kind of place. Only the target's `kind` is read."""
-    if chosen.needs_cluster and not in_cluster(target):
+    if experiment.needs_cluster and not in_cluster(target):
         return NEEDS_CLUSTER
     is_local_platform = faults.driver_of(target).controls_machine  # we have started it, and can do anything to it
     if is_local_platform:
         return ""
-    if chosen.storm_s and chosen.needs_local:
+    if experiment.storm_s and experiment.needs_local:
         return STORM_IS_LOCAL
-    if chosen.staging and (chosen.needs_local or chosen.staging.refused_by(target)):
+    if experiment.staging and (experiment.needs_local or experiment.staging.refused_by(target)):
         return NEEDS_LOCAL
-    return chosen.local_because
+    return experiment.local_because
 
 
-def fault_refusal(chosen: Experiment, target: Target) -> str:
+def fault_refusal(experiment: Experiment, target: Target) -> str:
     """Return why the platform does not allow the experiment's faults."""
-    reasons = (faults.driver_of(target).refusal_for(fault, chosen.component) for fault in sorted(chosen.faults))
+    reasons = (faults.driver_of(target).refusal_for(fault, experiment.component) for fault in sorted(experiment.faults))
     return "; ".join(dict.fromkeys(filter(None, reasons)))
 
 
-def _restart_refusal(chosen: Experiment, target: Target) -> str:
-    return target.why_restart_ends_partition() if chosen.restarts_in_partition else ""
+def _restart_refusal(experiment: Experiment, target: Target) -> str:
+    return target.why_restart_ends_partition() if experiment.restarts_in_partition else ""
 
 
-def _service_refusal(chosen: Experiment, target: Target) -> str:
-    if not chosen.faults & {FAILOVER, "switchover"}:
+def _service_refusal(experiment: Experiment, target: Target) -> str:
+    if not experiment.faults & {FAILOVER, "switchover"}:
         return ""
-    service = target.services().get(chosen.component, Service())
+    service = target.services().get(experiment.component, Service())
     return _leader_change_refusal(
-        chosen, has_endpoint=service.has(MANAGED_ENDPOINT), has_hand_over=bool(service.value("hand_over"))
+        experiment, has_endpoint=service.has(MANAGED_ENDPOINT), has_hand_over=bool(service.value("hand_over"))
     )
 
 
-def _leader_change_refusal(chosen: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
+def _leader_change_refusal(experiment: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
     """Return why a managed service's failover or a switchover is not possible."""
-    if FAILOVER in chosen.faults and not has_endpoint:
+    if FAILOVER in experiment.faults and not has_endpoint:
         return NEEDS_ENDPOINT
-    if "switchover" in chosen.faults and not has_hand_over:
-        return f"the platform file has no {chosen.component}.hand_over"
+    if "switchover" in experiment.faults and not has_hand_over:
+        return f"the platform file has no {experiment.component}.hand_over"
     return ""
 
 
-def what_file_lacks(chosen: Experiment, parts: Parts) -> str:
+def what_file_lacks(experiment: Experiment, parts: Parts) -> str:
     """Return what a platform file lacks for an experiment."""
-    if why := chosen.file_lacks or missing_entry(chosen.component, parts):
+    if why := experiment.platform_file_lacks or missing_entry(experiment.component, parts):
         return why
-    may_hit_any_server = chosen.component == SERVERS_KEY
+    may_hit_any_server = experiment.component == SERVERS_KEY
     if may_hit_any_server and not _has_clients(parts):
         return "the platform file has no store and no path, so no client could notice the fault"
-    if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
+    if parts.managed and experiment.faults != {FAILOVER} and not isinstance(experiment, Maintenance):
         return ONLY_FAILOVER
-    part = parts.get(chosen.component)
-    return _leader_change_refusal(chosen, has_endpoint=bool(parts.managed), has_hand_over=bool(part and part.hand_over))
+    part = parts.get(experiment.component)
+    return _leader_change_refusal(
+        experiment, has_endpoint=bool(parts.managed), has_hand_over=bool(part and part.hand_over)
+    )
 
 
 def _has_clients(parts: Parts) -> bool:
     """Return whether our clients have anything to use: requests to the user's application, or a product's servers."""
-    return bool(parts.paths) or any(not is_other_server(kind) and not missing_entry(kind, parts) for kind in parts)
+    return bool(parts.paths) or any(
+        not is_other_server(component) and not missing_entry(component, parts) for component in parts
+    )
 
 
-def missing_entry(kind: str, parts: Parts) -> str:
-    """Return which entry a platform file lacks for one kind of server.
+def missing_entry(component: str, parts: Parts) -> str:
+    """Return which entry a platform file lacks for one component.
 
     Besides its own, a pooler needs that of its store, and a store that of the servers which elect its leader.
     """
-    if kind == SERVERS_KEY or (kind in parts and parts[kind].place == MANAGED_ENDPOINT):
+    if component == SERVERS_KEY or (component in parts and parts[component].place == MANAGED_ENDPOINT):
         return ""
-    needed = filter(None, (kind, components.store_served_by(kind), components.SERVER_CLASSES[kind].elected_by))
+    needed = filter(
+        None, (component, components.store_served_by(component), components.SERVER_CLASSES[component].elected_by)
+    )
     return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
 
 
-def why_only_for_plugin_platform(chosen: Experiment) -> str:
+def why_only_for_plugin_platform(experiment: Experiment) -> str:
     """Return why an experiment of another package cannot be run with a platform file."""
     of_engine = {name for name, point in installed("faults").items() if point.module.startswith("chaosblink.")}
-    if own := sorted(chosen.faults - of_engine):
+    if own := sorted(experiment.faults - of_engine):
         return f"{own[0]} needs a platform that BlinkChaos has deployed"
     return "it is written for the servers of BlinkChamber's own chart"
 
 
-def check_usable_in_with_block(chosen: list[Experiment], parts: Parts | None) -> None:
+def check_usable_in_with_block(experiments: list[Experiment], parts: Parts | None) -> None:
     """Raise PlatformError if we cannot keep the fault for as long as a test is inside `with chaos.during(...)`."""
     if BLOCK_FOLDER_VARIABLE not in os.environ:  # no such test has started this run
         return
     installed_in_a_cluster = os.environ.get(TARGET_VARIABLE, "local") != "local"
     on_pods = installed_in_a_cluster if parts is None else parts.in_cluster
-    for each in chosen:
+    for each in experiments:
         functions = [step.get("provider", {}).get("func") for step in each.content.get("method", ())]
         if on_pods and not names.in_pod():
             why = "its round runs in a Job, which cannot wait for a test outside the cluster"

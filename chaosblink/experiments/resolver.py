@@ -11,7 +11,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 
-from chaosblink.experiments import experiment, file_choice, for_platform, refusals, single_points, watched_maintenance
+from chaosblink.experiments import (
+    experiment_file,
+    file_choice,
+    file_promises,
+    maintenance_promises,
+    refusals,
+    selection,
+    single_points,
+    watched_maintenance,
+)
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
@@ -48,7 +57,7 @@ def choose(options: Options, parts: Parts | None = None, complain: Complain = la
     if watched := watched_maintenance.experiment_if_named(options, usable_parts):  # the command is `chaosblink watch`
         return Resolved([watched]) if parts is None else _checked_against_file([watched], parts)
     if parts is None:
-        resolved = Resolved(experiment.choose_installed(options, complain))
+        resolved = Resolved(selection.choose_installed(options, complain))
     else:
         resolved = _checked_against_file(file_choice.choose_experiments(parts, options, complain), parts)
     refusals.check_usable_in_with_block(resolved.possible, parts)
@@ -62,29 +71,29 @@ def expand_per_server(chosen: Iterable[Experiment], target: FileTarget) -> Resol
 
 def resolve_on_platform(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
     """Return the chosen experiments with their refusals and promises on a platform that is open."""
-    refused = _reasons(chosen, lambda each: refusals.why_refused(each, target, options))
+    refused = _refusals_by_name(chosen, lambda each: refusals.why_refused(each, target, options))
     if chosen and isinstance(chosen[0], watched_maintenance.Maintenance):
-        return Resolved(chosen, refused, watched_maintenance.promises_for(chosen[0], target))
+        return Resolved(chosen, refused, maintenance_promises.promises_for(chosen[0], target))
     # An installed platform brings its promises. Those of a file are made once, and then stored in `target.promised`.
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
-    described = _checked_against_file(chosen, target.parts).possible
+    allowed_by_file = _checked_against_file(chosen, target.parts).possible
     return Resolved(
-        chosen, refused, for_platform.promises_for(described, FileSettings(target.parts.content), target.copies)
+        chosen, refused, file_promises.promises_for(allowed_by_file, FileSettings(target.parts.content), target.copies)
     )
 
 
 def all_listed(parts: Parts | None = None, target: FileTarget | None = None, complain: Complain = print) -> Resolved:
     """Return every experiment for `--list`. A file's servers outside a cluster are its `target`."""
-    installed = experiment.read_installed(complain)
+    installed = experiment_file.read_installed(complain)
     if parts is None:
         return Resolved(installed)
     catalogue = file_choice.generated_experiments(parts)
     platform = target or refusals.UnopenedCluster(parts)
     generated = _checked_against_file(catalogue.values(), parts).experiments
     only_for_plugin = [each for each in installed if each.name not in catalogue]
-    refused = _reasons(generated, lambda each: refusals.why_refused(each, platform))
-    refused |= _reasons(only_for_plugin, refusals.why_only_for_plugin_platform)
+    refused = _refusals_by_name(generated, lambda each: refusals.why_refused(each, platform))
+    refused |= _refusals_by_name(only_for_plugin, refusals.why_only_for_plugin_platform)
     return Resolved([*generated, *only_for_plugin], refused)
 
 
@@ -93,9 +102,9 @@ def raise_if_refused(chosen: list[Experiment], target: FileTarget, options: Opti
 
     `allow_options` complete the `chaosblink allow` command in a reason.
     """
-    described = _checked_against_file(chosen, target.parts).possible
-    refused = _reasons(described, lambda each: refusals.why_refused(each, target))
-    if refused and (options.needs_all or len(refused) == len(described)):
+    allowed_by_file = _checked_against_file(chosen, target.parts).possible
+    refused = _refusals_by_name(allowed_by_file, lambda each: refusals.why_refused(each, target))
+    if refused and (options.needs_all or len(refused) == len(allowed_by_file)):
         name, why = next(iter(refused.items()))
         ends_with_allow_command = "--also" in why
         if ends_with_allow_command:
@@ -105,9 +114,9 @@ def raise_if_refused(chosen: list[Experiment], target: FileTarget, options: Opti
 
 def refusals_by_platform_kind(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
     """Return the refusals that follow from the kind of platform, such as `local`, before one is started in vain."""
-    place = Target()  # a blank one, because only its kind is read
-    place.kind = kind
-    return _reasons(chosen, lambda each: refusals.place_refusal(each, place))
+    blank_target = Target()  # only its kind is read
+    blank_target.kind = kind
+    return _refusals_by_name(chosen, lambda each: refusals.place_refusal(each, blank_target))
 
 
 def count_offered(target: Target, chosen: list[Experiment]) -> int:
@@ -123,9 +132,9 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
 
 def _checked_against_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
     """Note in each experiment what the file lacks, because a target gets only the file's usable entries."""
-    noted = [replace(each, file_lacks=refusals.what_file_lacks(each, parts)) for each in chosen]
-    return Resolved(noted, _reasons(noted, lambda each: each.file_lacks))
+    noted = [replace(each, platform_file_lacks=refusals.what_file_lacks(each, parts)) for each in chosen]
+    return Resolved(noted, _refusals_by_name(noted, lambda each: each.platform_file_lacks))
 
 
-def _reasons(chosen: Iterable[Experiment], reason: Callable[[Experiment], str]) -> dict[str, str]:
+def _refusals_by_name(chosen: Iterable[Experiment], reason: Callable[[Experiment], str]) -> dict[str, str]:
     return {each.name: why for each in chosen if (why := reason(each))}

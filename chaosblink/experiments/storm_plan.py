@@ -64,13 +64,13 @@ Victims = dict[str, tuple[str, ...]]
 
 def victims_among(names: Iterable[str]) -> Victims:
     """Return the selectors of the victims in each store. A leader is listed twice, so that it is hit more often."""
-    kinds = [store.server for name in names if (store := stores.store_class_of(name)) and store.server.leading]
+    server_classes = [store.server for name in names if (store := stores.store_class_of(name)) and store.server.leading]
     # This order is part of what a seed means: another one would draw other storms.
-    kinds.sort(key=lambda kind: (kind.has_sets, not kind.takes_clock_jumps))
+    server_classes.sort(key=lambda server_class: (server_class.has_sets, not server_class.takes_clock_jumps))
     victims = {}
-    for kind in kinds:
-        roles = (kind.leading, *kind.working)  # `working` has the leader's role too
-        victims[kind.name] = tuple(f"{kind.name}/{role}" for role in roles)
+    for server_class in server_classes:
+        roles = (server_class.leading, *server_class.working)  # `working` has the leader's role too
+        victims[server_class.name] = tuple(f"{server_class.name}/{role}" for role in roles)
     return victims
 
 
@@ -101,8 +101,10 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
 
 def refused_faults(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
-    alone = "on your servers, it runs only as an experiment of its own"
-    reasons = {name: alone if target.kind in card.not_on else faults.refusal(name, target) for name, card in _cards()}
+    only_by_itself = "on your servers, it runs only as an experiment of its own"
+    reasons = {
+        name: only_by_itself if target.kind in card.not_on else faults.refusal(name, target) for name, card in _cards()
+    }
     return {name: why for name, why in reasons.items() if why}
 
 

@@ -1,37 +1,23 @@
 """The experiment of `chaosblink watch`, in which the user's own maintenance takes the place of the fault.
 
-It has no file. Its content, its bounds and its promises follow from the platform's `description`, which is usually the
-user's platform file (`parts`). The package `chaosblink.maintenance` carries it out.
-
-A *promise* is a limit that the run checks with a named checker, and its sentence appears in the report. A *path* is one
-client's route to a server, and a *stock client* is a store's ordinary client library. `copies` is the number of each
-store's servers. The component SERVERS stands for the whole platform.
+It has no file. Its content and its bounds follow from the platform's settings, which are usually in the user's platform
+file (`parts`). The package `chaosblink.maintenance` carries it out. The component SERVERS_KEY is the whole platform.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components
-from chaosblink.clients import stores, workload
-from chaosblink.clients.paths import LOGIN_PATH, logins_of
-from chaosblink.clients.spec import Spec
 from chaosblink.components.other_servers import SERVERS_KEY
-from chaosblink.experiments import experiment, for_platform, methods
+from chaosblink.experiments import applied_method, experiment_file, methods
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import get_checker
-from chaosblink.judgement.promises import Promise
-from chaosblink.platforms import Target
 from chaosblink.platforms.file.method_settings import FileSettings, Settings
 from chaosblink.platforms.file.platform_file import Parts
-from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.system import plugins, yaml_files
 from chaosblink.system.environment import MAILBOX_VARIABLE
@@ -39,8 +25,6 @@ from chaosblink.system.environment import MAILBOX_VARIABLE
 NAME = "watched-maintenance"
 LONGEST_S = 3600
 """Seconds for which a maintenance is watched at most, because its whole recording is judged in memory."""
-_OF_EVERY_ROUND = ("sessions", "recording", "normal_service", "rules_still_hold")
-"""The checkers of the engine's promises that also apply to a maintenance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,28 +45,18 @@ def experiment_if_named(options: Options, parts: Parts | None) -> Maintenance | 
         raise PlatformError(f"{NAME} needs your command: use `chaosblink watch -- COMMAND`")
     if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
         raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
-    description = _description_of(parts)
-    parsed = experiment.from_content(Path(NAME), _content(description))
+    platform_settings = platform_settings_for(parts)
+    parsed = experiment_file.from_content(Path(NAME), _content(platform_settings))
     return replace(
         Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
-        called=NAME,
+        name_as_typed=NAME,
         set_number=1,  # no replica set is chosen for a fault, so the plan need not draw one
-        back_within_s=_longest_bounds(description).back_within,
-        redis_wait=description.settings(SERVERS_KEY, NAME).redis_wait,
+        back_within_s=longest_bounds(platform_settings).back_within,
+        redis_wait=platform_settings.settings(SERVERS_KEY, NAME).redis_wait,
     )
 
 
-def promises_for(watched: Maintenance, target: Target) -> list[Promise]:
-    """Return the promises that judge the maintenance on a platform that is open."""
-    parts = target.parts if isinstance(target, FileTarget) else None
-    copies = target.copies if isinstance(target, FileTarget) else {}
-    description = _description_of(parts)
-    spec = workload.client_spec(target, NAME, target.state, [])  # the settings of our clients
-    own = [_not_run_if_managed(each, description) for each in _maintenance_promises(spec, description, copies)]
-    return own + _usual_promises(watched, description, copies)
-
-
-def _description_of(parts: Parts | None) -> FileSettings:
+def platform_settings_for(parts: Parts | None) -> FileSettings:
     """Return the platform file or, without one, the bounds that the installed platform has for a maintenance."""
     if parts is not None:
         return FileSettings(parts.content)
@@ -90,19 +64,22 @@ def _description_of(parts: Parts | None) -> FileSettings:
     return FileSettings({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
 
 
-def _longest_bounds(description: FileSettings) -> Settings:
+def longest_bounds(platform_settings: FileSettings) -> Settings:
     """Return the longest bounds of all components, because a maintenance may touch any of them."""
-    every = [description.settings(name, NAME) for name in description.components or [SERVERS_KEY]]
+    every = [platform_settings.settings(name, NAME) for name in platform_settings.components or [SERVERS_KEY]]
     return Settings(
         back_within=max(each.back_within for each in every),
         redundant_within=max(each.redundant_within for each in every),
     )
 
 
-def _content(description: FileSettings) -> dict[str, Any]:
+def _content(platform_settings: FileSettings) -> dict[str, Any]:
     """Return the experiment as the Chaos Toolkit reads it."""
-    bounds = _longest_bounds(description)
-    arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.REDUNDANCY_GRACE_S}
+    bounds = longest_bounds(platform_settings)
+    arguments = {
+        "longest_s": LONGEST_S,
+        "redundant_within": bounds.redundant_within + applied_method.REDUNDANCY_GRACE_S,
+    }
     provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
     own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
     return {
@@ -114,93 +91,3 @@ def _content(description: FileSettings) -> dict[str, Any]:
         "controls": [{"name": "chaosblink", "provider": methods.OUR_CONTROL}],
         "method": [{"type": "action", "name": "watch the maintenance", "provider": provider}],
     }
-
-
-def _maintenance_promises(spec: Spec, description: FileSettings, copies: dict[str, int]) -> list[Promise]:
-    """Return the promises that only a maintenance has."""
-    promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
-    paths = [each.path for each in workload.allowed_paths(spec, workload.paths_of_all_stores(spec))]
-    writing_paths = [path for path in paths if not path.endswith("/read")]
-    # The replica sets `KIND-1`, `KIND-2` and so on share their promises.
-    for kind in dict.fromkeys(store.partition("-")[0] for store in stores.names_on_platform(spec)):
-        its_paths = [path for path in writing_paths if store_of(path).partition("-")[0] == kind]
-        promises += [replace(each, component=kind) for each in _store_promises(kind, its_paths, description, copies)]
-    bounds = _longest_bounds(description)
-    if logins_of(spec).offered:
-        promise = _outage_promise("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
-        promises.append(replace(promise, component=logins_of(spec).component))
-    if ms := 1000 * description.settings(SERVERS_KEY, NAME).total_outage:
-        sentence = "All interruptions together last at most {bound}"
-        total = _promise("total-outage-during-maintenance", sentence, "total_outage", ms, "ms")
-        promises.append(replace(total, reason="total_outage"))
-    sentence = "Every server is back in service within {bound} after the maintenance"
-    whole = _promise("redundant-again", sentence, "redundancy", 1000 * bounds.redundant_within, "ms", since="heal")
-    promises.append(replace(whole, reason="The longest redundant_within"))
-    return promises
-
-
-def _store_promises(
-    name: str, paths: list[str], description: FileSettings, copies: dict[str, int]
-) -> Iterator[Promise]:
-    """Yield one store's promises: about lost writes, about outages of its client `paths`, and about two leaders."""
-    store = stores.store_class_of(name)
-    title = components.SERVER_CLASSES[name].title
-    settings = description.settings(name, NAME)
-    assert store
-    which_servers = {"stores": name, "copies": copies}
-    if ms := 1000 * settings.may_lose:
-        sentence = f"{title} loses only writes that it acknowledged within {{bound}} of an interruption or a failover"
-        loss = _promise(f"{name}-loss-is-bounded", sentence, "bounded_loss", ms, "ms", side="around", **which_servers)
-        yield replace(loss, reason=f"{name}.may_lose")
-    else:
-        sentence = f"{title} loses no write that it acknowledged to our clients"
-        yield _promise(f"{name}-loses-nothing", sentence, "durability", 0, "writes", **which_servers)
-    yield _outage_promise(f"{name}-writes", f"Writes to {title}", "each_outage", settings.back_within, paths=paths)
-    if store.stock_clients:
-        subject = f"Our stock clients of {title}"
-        yield _outage_promise(f"{name}-applications", subject, "each_stock_outage", settings.back_within, stores=name)
-    can_show_two_leaders = store.names_servers and not store.server.all_write  # its answers say which server sent them
-    if can_show_two_leaders:
-        sentence = f"Two leaders of {title} never accept writes at the same time"
-        yield _promise(f"{name}-one-leader-at-a-time", sentence, "leaders_take_turns", 0, "writes", stores=name)
-
-
-def _outage_promise(name: str, subject: str, checker: str, seconds: int, **arguments: Any) -> Promise:
-    sentence = f"{subject} never stop for more than {{bound}} during the maintenance"
-    made = _promise(f"{name}-during-maintenance", sentence, checker, 1000 * seconds, "ms at a time", **arguments)
-    return replace(made, reason="back_within", bound_key="back_within")
-
-
-def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **arguments: Any) -> Promise:
-    """Return a promise about the whole platform. `arguments` are for its checker."""
-    made = Promise(
-        id=name,
-        sentence=sentence,
-        component=SERVERS_KEY,
-        experiments=[NAME],
-        checker=checker,
-        bound=bound,
-        unit=unit,
-        reason="Planned work should do no harm.",
-        source="docs/guides/maintenance.md",
-        arguments=arguments,
-    )
-    return replace(made, case_name=sentence.replace("{bound}", "the limit"))
-
-
-def _not_run_if_managed(promise: Promise, description: FileSettings) -> Promise:
-    """Report a promise as not run if it needs every server, because a managed service shows only its leader."""
-    if description.managed and get_checker(promise.checker).needs_servers:
-        return replace(promise, checker="not_run", arguments={"why": for_platform.WHY_UNCHECKED_IF_MANAGED})
-    return promise
-
-
-def _usual_promises(watched: Maintenance, description: FileSettings, copies: dict[str, int]) -> list[Promise]:
-    """Return the promises of every round, and those about the user's application, including its `may_lose`."""
-    applications = {*description.paths, "locustfile"}
-    every = for_platform.promises_for([watched], description, copies)
-    usual = [each for each in every if each.checker in _OF_EVERY_ROUND or each.component in applications]
-    # The promises about `may_lose` are not made for an experiment with our second tag, so ask again without it.
-    of_one_fault = for_platform.promises_for([replace(watched, tags=(SERVERS_KEY,))], description, copies)
-    usual += [each for each in of_one_fault if each.checker == "bounded_loss" and each.component in applications]
-    return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in usual]

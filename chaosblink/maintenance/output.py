@@ -37,17 +37,19 @@ class LineFilter:
     """Splits one stream into lines, and drops those of private keys and of full-screen programs."""
 
     def __init__(self) -> None:
-        self._rest = b""
+        self._unfinished_line = b""
         """The last line so far, which has no newline yet."""
         self._in_key = False
 
     def feed(self, data: bytes) -> list[bytes]:
         """Return the lines that this data completes."""
-        *lines, rest = _FULL_SCREEN.sub(_drop_full_screen, self._rest + data).split(b"\n")
-        self._rest = rest[-MAX_LINE_BYTES - 2 :]  # enough to see that a line is too long, even without a final \r
-        return [kept for line in lines if (kept := self._kept(line)).strip()]
+        *lines, rest = _FULL_SCREEN.sub(_drop_full_screen, self._unfinished_line + data).split(b"\n")
+        self._unfinished_line = rest[
+            -MAX_LINE_BYTES - 2 :
+        ]  # enough to see that a line is too long, even without a final \r
+        return [kept for line in lines if (kept := self._recordable(line)).strip()]
 
-    def _kept(self, line: bytes) -> bytes:
+    def _recordable(self, line: bytes) -> bytes:
         """Return what may be recorded of a line. A private key becomes one placeholder."""
         if borders := _KEY_BORDER.findall(line):
             self._in_key = borders[-1] == b"BEGIN"
@@ -72,12 +74,12 @@ class Transcript:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._allowed = float(BURST_LINES)
+        self._tokens = float(BURST_LINES)
         """How many lines may be sent now: a token bucket."""
-        self._at = time.monotonic_ns()
+        self._printed_at_ns = time.monotonic_ns()
         """When the latest lines were printed."""
         self._skipped = 0
-        self._last = deque[bytes](maxlen=LAST_LINES)
+        self._last_skipped = deque[bytes](maxlen=LAST_LINES)
         """The latest of the skipped lines."""
         # The values of the user's environment variables whose names suggest a secret.
         values = (
@@ -90,25 +92,25 @@ class Transcript:
     def add(self, lines: list[bytes]) -> None:
         """Send lines that have just been printed."""
         now = time.monotonic_ns()
-        self._allowed = min(BURST_LINES, self._allowed + LINES_PER_SECOND * (now - self._at) / 1e9)
-        self._at = now
-        if count := min(len(lines), int(self._allowed)):
-            self._allowed -= count
+        self._tokens = min(BURST_LINES, self._tokens + LINES_PER_SECOND * (now - self._printed_at_ns) / 1e9)
+        self._printed_at_ns = now
+        if count := min(len(lines), int(self._tokens)):
+            self._tokens -= count
             self._send(lines[:count])
         self._skipped += len(lines) - count
-        self._last += lines[count:]
+        self._last_skipped += lines[count:]
 
     def close(self) -> None:
         """Send the last lines of a flood, which often say why a command failed."""
-        self._skipped -= len(self._last)
-        self._send([*self._last])
+        self._skipped -= len(self._last_skipped)
+        self._send([*self._last_skipped])
 
     def _send(self, lines: list[bytes]) -> None:
         gap = [f"[lines left out: {self._skipped:,}]"] if self._skipped else []
         self._skipped = 0
-        self._last.clear()
+        self._last_skipped.clear()
         for line in gap + sanitized([each.decode(errors="replace") for each in lines], self._secrets):
-            mailbox.send(self._folder, line=line, at=self._at)
+            mailbox.send(self._folder, line=line, at=self._printed_at_ns)
 
 
 def sanitized(lines: list[str], secrets: Collection[str]) -> list[str]:

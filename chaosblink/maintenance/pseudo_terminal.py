@@ -29,14 +29,14 @@ class PseudoTerminal:
     """A pseudo-terminal that stands in for the one behind our descriptor `real`. The caller closes `slave`."""
 
     def __init__(self, real: int) -> None:
-        self._real = real
+        self._real_fd = real
         self.master, self.slave = os.openpty()
-        self._usual: list[Any] | None = None
+        self._saved_mode: list[Any] | None = None
         """The real terminal's settings, while it is raw."""
         try:
-            self._keys = os.open("/dev/tty", os.O_RDONLY)  # from which we read the user's keys
+            self._keyboard_fd = os.open("/dev/tty", os.O_RDONLY)  # from which we read the user's keys
         except OSError:  # we have no controlling terminal, as under `su -c`
-            self._keys = os.dup(0 if os.isatty(0) else real)
+            self._keyboard_fd = os.dup(0 if os.isatty(0) else real)
         # Copy the real terminal's settings, unless we are a background job: they are then those of the shell's prompt.
         if self._in_foreground():
             termios.tcsetattr(self.slave, termios.TCSANOW, termios.tcgetattr(real))
@@ -45,7 +45,7 @@ class PseudoTerminal:
     def close(self) -> None:
         """Close our descriptors. The pseudo-terminal lasts for as long as its output is copied."""
         os.close(self.master)
-        os.close(self._keys)
+        os.close(self._keyboard_fd)
 
     def start(self, words: Sequence[str], variables: Mapping[str, str], out: int, err: int) -> subprocess.Popen[bytes]:
         """Start the command with this as its controlling terminal. An input that is no terminal stays as it is."""
@@ -86,36 +86,36 @@ class PseudoTerminal:
                     over.wait(_LOOK_EVERY_S)
         except (OSError, termios.error):
             with suppress(OSError):
-                window_was_closed = not os.isatty(self._real)
+                window_was_closed = not os.isatty(self._real_fd)
                 if window_was_closed and (job := os.tcgetpgrp(self.master)) > 0:
                     os.killpg(job, signal.SIGHUP)
 
     def _pass_keys(self) -> bool:
         """Wait briefly for keys and pass them on; False if the command has no room for more."""
-        if self._usual is None:
+        if self._saved_mode is None:
             self._make_raw()
         _, has_room, _ = select.select([], [self.master], [], 0)
         if not has_room:
             return False
-        has_keys, _, _ = select.select([self._keys], [], [], _LOOK_EVERY_S)
+        has_keys, _, _ = select.select([self._keyboard_fd], [], [], _LOOK_EVERY_S)
         if has_keys:
-            os.write(self.master, os.read(self._keys, 256))
+            os.write(self.master, os.read(self._keyboard_fd, 256))
         return True
 
     def _make_raw(self) -> None:
-        self._usual = termios.tcgetattr(self._keys)
-        tty.setraw(self._keys, termios.TCSANOW)
+        self._saved_mode = termios.tcgetattr(self._keyboard_fd)
+        tty.setraw(self._keyboard_fd, termios.TCSANOW)
         if not (os.isatty(1) and os.isatty(2)):  # the rest of a pipeline prints here too, and needs its line ends
-            mode = termios.tcgetattr(self._keys)
-            mode[tty.OFLAG] = self._usual[tty.OFLAG]
-            termios.tcsetattr(self._keys, termios.TCSANOW, mode)
+            mode = termios.tcgetattr(self._keyboard_fd)
+            mode[tty.OFLAG] = self._saved_mode[tty.OFLAG]
+            termios.tcsetattr(self._keyboard_fd, termios.TCSANOW, mode)
 
     def _restore(self) -> None:
-        usual = self._usual
-        self._usual = None
+        usual = self._saved_mode
+        self._saved_mode = None
         if usual:
             with suppress(termios.error):  # the window was closed
-                termios.tcsetattr(self._keys, termios.TCSANOW, usual)
+                termios.tcsetattr(self._keyboard_fd, termios.TCSANOW, usual)
 
     def _suspend(self, leader: subprocess.Popen[bytes]) -> None:
         """Stop our own job after Ctrl-Z, and continue the command after `fg`."""
@@ -128,11 +128,11 @@ class PseudoTerminal:
 
     def _resize(self) -> None:
         """Copy the window's size. The kernel signals the command only if it has changed."""
-        fcntl.ioctl(self.master, termios.TIOCSWINSZ, fcntl.ioctl(self._real, termios.TIOCGWINSZ, bytes(8)))
+        fcntl.ioctl(self.master, termios.TIOCSWINSZ, fcntl.ioctl(self._real_fd, termios.TIOCGWINSZ, bytes(8)))
 
     def _in_foreground(self) -> bool:
         try:
-            return os.tcgetpgrp(self._keys) == os.getpgrp()
+            return os.tcgetpgrp(self._keyboard_fd) == os.getpgrp()
         except OSError:  # only a controlling terminal has jobs
             return True
 

@@ -10,31 +10,27 @@ A store is *unseen*, or out of our sight, if the maintenance has moved it or loc
 from __future__ import annotations
 
 import time
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from math import inf
-from pathlib import Path
-from typing import Any
 
 from chaosblink import components, probes
 from chaosblink.activities import errors_fail_activity
-from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS_KEY, is_other_server
-from chaosblink.history import MAINTENANCE, Tail
+from chaosblink.history import MAINTENANCE
 from chaosblink.injection.round_timeline import TO_USER, add_event
-from chaosblink.instances import Instance, PlatformError, Services, one_line
-from chaosblink.judgement.checkers.maintenance import OUTPUT_PREFIX, server_changes
-from chaosblink.maintenance import mailbox, output, unseen_stores
-from chaosblink.platforms import Target, in_cluster, logs, open_target
+from chaosblink.instances import PlatformError, Services
+from chaosblink.judgement.checkers.maintenance import server_changes
+from chaosblink.maintenance import mailbox, unseen_stores
+from chaosblink.maintenance.listener import MailboxListener
+from chaosblink.maintenance.server_snapshots import snapshot_servers
+from chaosblink.platforms import Target, logs, open_target
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.waiting import Timeout, repeating_in_background, until
 
-BEGINS_WITHIN_S = 300
-"""Seconds for the first message to arrive. The maintenance may begin by restarting a cluster's API."""
 RELOCATE_EVERY_S = 1.0
 """Seconds between two looks at the containers, because a new one may have another address."""
 _LOOK_EVERY_S = 3.0
@@ -43,8 +39,6 @@ _REPORT_EVERY_S = 30.0
 """Seconds between two lines about the servers that are not back."""
 _REREAD_EVERY_S = 0.2
 """Seconds between two looks at the files of certificates."""
-MAX_LINE_CHARS = 300
-"""Characters of a line that the timeline keeps."""
 
 
 def watch(longest_s: float, redundant_within: float) -> None:
@@ -55,13 +49,13 @@ def watch(longest_s: float, redundant_within: float) -> None:
         if folder is None or any((folder / name).exists() for name in (mailbox.READY, mailbox.CLOSED)):
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
-        before = _snapshot_servers(target)
+        before = snapshot_servers(target)
         add_event(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
-        listener = _MailboxListener(folder, _platform_secrets(target), services)
+        listener = MailboxListener(folder, _platform_secrets(target), services)
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS_KEY}/*", "victims": []}
     for event in ("injecting", "bitten"):
-        add_event("fault", fault | {"event": event}, listener.since)
+        add_event("fault", fault | {"event": event}, listener.ready_at_ns)
     with (
         repeating_in_background(
             partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
@@ -74,11 +68,11 @@ def watch(longest_s: float, redundant_within: float) -> None:
             _wait_until_redundant(target, redundant_within)
     with errors_fail_activity():
         _renew_certificates(services)
-        after = _snapshot_servers(target)
+        after = snapshot_servers(target)
         add_event(MAINTENANCE, {"after": after})
     # Only now do we know the victims: the servers that have changed. Their keys are COMPONENT/NAME.
     victims = list(dict.fromkeys(key.partition("/")[2] for key in server_changes(before, after)))
-    add_event("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
+    add_event("fault", fault | {"event": "bitten", "victims": victims}, listener.ready_at_ns)
 
 
 def _wait_until_redundant(target: Target, within: float) -> None:
@@ -88,10 +82,10 @@ def _wait_until_redundant(target: Target, within: float) -> None:
     began = time.monotonic()
     reported_at = -inf
 
-    def look() -> None:
+    def refresh_unseen() -> None:
         unseen[:] = unseen_stores.find_unseen_stores(target)
 
-    def redundant() -> bool:
+    def is_redundant() -> bool:
         nonlocal why, reported_at
         now = time.monotonic()
         if why and now > reported_at + _REPORT_EVERY_S:
@@ -104,8 +98,8 @@ def _wait_until_redundant(target: Target, within: float) -> None:
         return not why
 
     # A timeout is no error here: the promise about redundancy is judged later, from the timeline.
-    with repeating_in_background(look, _LOOK_EVERY_S), suppress(Timeout):
-        until(redundant, within, "every server is back", every=0.2)
+    with repeating_in_background(refresh_unseen, _LOOK_EVERY_S), suppress(Timeout):
+        until(is_redundant, within, "every server is back", every=0.2)
     for line in unseen_stores.unlisted_member_warnings(target, unseen):
         add_event("mark", {"text": f"warning: {line}", TO_USER: True})
 
@@ -126,75 +120,6 @@ def _why_not_redundant(target: Target, unseen: list[str]) -> str:
     return why
 
 
-class _MailboxListener:
-    """Copies the mailbox's messages to the timeline."""
-
-    def __init__(self, folder: Path, secrets: list[str], services: Services) -> None:
-        self._services = services
-        self._folder = folder
-        self._secrets = secrets
-        self._messages = Tail(folder / mailbox.MESSAGES)
-        self._offset: int | None = None
-        """What turns the sender's clock into ours; None before its first message."""
-        self._ended = False
-        self.since = time.monotonic_ns()
-        """When the round became ready for the maintenance (ns)."""
-
-    def listen(self, longest_s: float) -> None:
-        """Say that the round is ready, and return when the maintenance has ended or is overdue."""
-        failure = ""
-
-        def over() -> bool:
-            nonlocal failure
-            limit_s = BEGINS_WITHIN_S if self._offset is None else longest_s
-            if time.monotonic_ns() - self.since > 1e9 * limit_s:
-                return True
-            try:
-                self._read()
-            except Exception as error:  # `until` would hide it, and go on without these messages
-                failure = f"the maintenance could not be recorded: {type(error).__name__}: {one_line(error)}"
-            return self._ended or bool(failure)
-
-        (self._folder / mailbox.READY).touch()
-        try:
-            until(over, inf, "the maintenance ends", every=0.2)
-        finally:
-            with suppress(OSError):
-                (self._folder / mailbox.READY).rename(self._folder / mailbox.CLOSED)
-        text = "the maintenance has ended"
-        if not self._ended:
-            if failure:
-                text = failure
-            elif self._offset is None:
-                text = "the maintenance did not report its start"
-            else:
-                text = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
-            add_event(MAINTENANCE, {"unfinished": text})
-        add_event("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
-
-    def _read(self) -> None:
-        messages = list(self._messages.new_lines(skip_torn=False))
-        if messages:  # the command may have replaced a secret
-            self._secrets = [*{*self._secrets, *logs.secrets_of(self._services)}]
-        # Each message has one of these keys, whose value is its text.
-        keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
-        texts = output.sanitized([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
-        for message, key, text in zip(messages, keys, texts, strict=True):
-            now = time.monotonic_ns()
-            if self._offset is None:
-                # The first message has the sender's time of day, which tells its age. Two machines' clocks may differ,
-                # but it was surely sent between our signal and now.
-                age_ns = time.time_ns() - message["wall"]
-                sent_at = min(max(self.since, now - age_ns), now)
-                self._offset = sent_at - message["at"]
-            at = min(now, message["at"] + self._offset)
-            if key == "line":
-                add_event("mark", {"text": OUTPUT_PREFIX + text[:MAX_LINE_CHARS]}, at)
-            else:
-                add_event(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
-            self._ended |= key == "ends"
-
-
 def _platform_secrets(target: Target) -> list[str]:
     """Return the secrets of a file's accounts and servers. Those of other platforms are always removed."""
     if not isinstance(target, FileTarget):
@@ -211,41 +136,7 @@ def _renew_certificates(services: Services) -> None:
 def _refresh_container_addresses(target: Target) -> None:
     """Look up the address of each container again, because the maintenance may have replaced it."""
     if isinstance(target, HostsTarget):
-        for name, (kind, server) in target.servers.items():
-            if isinstance(server, Container) and not is_other_server(kind):
+        for name, (component, server) in target.servers.items():
+            if isinstance(server, Container) and not is_other_server(component):
                 with suppress(PlatformError):  # it is being replaced
                     target.relocate(name)
-
-
-def _snapshot_servers(target: Target) -> dict[str, dict[str, Any]]:
-    """Return what each server runs, and since when. A pod may have two servers, so the keys include the component."""
-    instances = target.instances()
-    with ThreadPoolExecutor(2) as pool:  # more would disturb the clients
-        results = pool.map(partial(_snapshot_server, target), instances)
-    return {f"{each.component}/{each.name}": facts for each, facts in zip(instances, results, strict=True)}
-
-
-def _snapshot_server(target: Target, instance: Instance) -> dict[str, Any]:
-    """Return one server's process, image and version, as far as they can be read."""
-    facts: dict[str, Any] = {}
-    with suppress(PlatformError):
-        server = target.server(instance) if isinstance(target, HostsTarget) else None
-        if life := server.lifetime() if server else target.lifetime(instance):
-            facts |= {"pid": life.pid, "started": life.started, "id": life.id.partition("/")[0]}
-        if isinstance(server, Container):
-            facts["image"] = server.inspect()["Config"].get("Image", "")
-        elif in_cluster(target):
-            facts["image"] = (target.member(instance).container or {}).get("image", "")
-    with suppress(Exception):  # client libraries raise their own types
-        facts["version"] = _version(target, instance)
-    return facts
-
-
-def _version(target: Target, instance: Instance) -> str:
-    # A platform file's account is no administrator, so we ask a store as our clients do.
-    if isinstance(target, FileTarget) and stores.store_class_of(instance.component):
-        spec = workload.client_spec(target, MAINTENANCE, target.state, [])
-        [name] = [name for name in stores.names_on_platform(spec) if name.partition("-")[0] == instance.component]
-        return stores.store_named(spec, name).version(instance)
-    version = components.for_target(target, instance.component).version_of(instance)
-    return version.removesuffix("not told")  # the placeholder for a server that reports none

@@ -43,7 +43,7 @@ def find_unseen_stores(target: Target) -> dict[str, UnseenStore]:
     """Return the record of each unseen store, by its component."""
     by_store: dict[str, UnseenStore] = {}
 
-    def admitted() -> bool:
+    def no_store_locks_us_out() -> bool:
         nonlocal by_store
         assert isinstance(target, FileTarget)
         spec = workload.client_spec(target, MAINTENANCE, target.state, [])
@@ -54,7 +54,7 @@ def find_unseen_stores(target: Target) -> dict[str, UnseenStore]:
 
     if isinstance(target, FileTarget):
         with suppress(Timeout):
-            until(admitted, _NEW_SECRET_WITHIN_S, "the stores admit our clients", every=1.0)
+            until(no_store_locks_us_out, _NEW_SECRET_WITHIN_S, "the stores admit our clients", every=1.0)
     return by_store
 
 
@@ -72,8 +72,10 @@ def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
     except Exception as error:  # client libraries raise their own types; the clients record any outage
         errors = str(error)
     # Ask the store's servers, and those that belong to it, such as its pooler.
-    kinds = [kind for kind in store.spec.services if components.store_served_by(kind) == store.server.name]
-    groups = [components.for_target(target, kind) for kind in kinds]
+    related = [
+        component for component in store.spec.services if components.store_served_by(component) == store.server.name
+    ]
+    groups = [components.for_target(target, component) for component in related]
     answers_by_group = {servers: servers.answers() for servers in groups}
     for answers in answers_by_group.values():
         errors += "".join(f"\n{answer.trouble}" for answer in answers.values())
@@ -88,19 +90,19 @@ def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
 def _lockout_record(target: Target, store: Store, errors: str) -> UnseenStore | None:
     """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
     wrong_password = [
-        pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT_REMEDY
+        pattern for pattern, remedy in store.server.advice().remedies.items() if remedy == WRONG_ACCOUNT_REMEDY
     ]
     if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong_password):
-        step = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
+        remedy = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
         return {
-            "why": f"{store.server.title} no longer accepts our password; {step}",
+            "why": f"{store.server.title} no longer accepts our password; {remedy}",
             "errors": [*store.lockout_reasons],
         }
     # If we follow the user's own CA file, it is current. The user's applications then fail too, which is a real outage.
     if _OTHER_CA.search(errors) and not rotation.has_source_file(store.service.ca_file):
-        step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
+        remedy = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
-            "why": f"ca.crt no longer fits the certificates of {store.server.title}; {step}",
+            "why": f"ca.crt no longer fits the certificates of {store.server.title}; {remedy}",
             "errors": [CERTIFICATE_NOT_TRUSTED],
         }
     return None
@@ -134,11 +136,11 @@ def unlisted_member_warnings(target: Target, unseen: Collection[str]) -> Iterato
     """Yield a line for each kind of server that has more members than the platform file counts, unless it is unseen."""
     if not isinstance(target, FileTarget):
         return
-    for kind, entry in target.parts.items():
-        can_list_members = discovery_of(kind) and entry.place != MANAGED_ENDPOINT
-        if not can_list_members or components.store_served_by(kind) in unseen:
+    for component, entry in target.parts.items():
+        can_list_members = discovery_of(component) and entry.place != MANAGED_ENDPOINT
+        if not can_list_members or components.store_served_by(component) in unseen:
             continue
-        servers = components.for_target(target, kind)
+        servers = components.for_target(target, component)
         working = [one for one, answer in servers.answers().items() if not answer.trouble]
         new, unmatched = compare_members(servers, working)
         # A working server that matches no member is one of the new ones, under a name that the file does not use.
@@ -156,20 +158,20 @@ def servers_to_read(listed: list[Instance], unseen: Mapping[str, UnseenStore]) -
 
 
 def incomplete_if_inconclusive(
-    read: FinalRead, unseen: Mapping[str, UnseenStore], earlier: list[Operation]
+    read: FinalRead, unseen: Mapping[str, UnseenStore], earlier_writes: list[Operation]
 ) -> FinalRead:
     """Mark the final read of an unseen store as incomplete, if a write that is missing from it would prove no loss.
 
-    `earlier` are the writes from before the maintenance.
+    `earlier_writes` are the writes from before the maintenance.
     """
-    kind = read.store.partition("-")[0]
-    record = unseen.get(kind)
+    component = read.store.partition("-")[0]
+    record = unseen.get(component)
     if not read.complete or not record:
         return read
     if "errors" in record:  # we are locked out, so we cannot tell whether the service has moved too
         return replace(read, complete=False, why=record["why"])
     if "moved_to" in record:
-        earlier_ids = {op.id for op in earlier if store_of(op.path) == read.store}
+        earlier_ids = {op.id for op in earlier_writes if store_of(op.path) == read.store}
         if earlier_ids.isdisjoint(read.ids):
             why = "it has none of our earlier writes, so the move may have left them out"
             return replace(read, complete=False, why=why)

@@ -43,7 +43,7 @@ def worst_case_duration_s(experiments: list[Experiment], parts: Parts, rounds: i
     def round_s(each: Experiment) -> int:
         part = parts.get(each.component)  # the platform file's entry
         if part is None:  # it is not about one entry, but may take away any server
-            return each.seconds + AROUND_FAULT_S
+            return each.round_s + AROUND_FAULT_S
         return each.storm_s + parse_seconds(part.back_within) + parse_seconds(part.redundant_within) + AROUND_FAULT_S
 
     return sum((rounds or each.rounds) * round_s(each) for each in experiments)

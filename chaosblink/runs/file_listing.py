@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from chaosblink.components.other_servers import SERVERS_KEY
-from chaosblink.experiments import for_platform, resolver
+from chaosblink.experiments import file_promises, resolver
 from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
 from chaosblink.experiments.file_choice import usable_entries
 from chaosblink.platforms.file import platform_file
@@ -49,4 +49,4 @@ def _listing_notes(experiment: Experiment, parts: Parts) -> list[str]:
         from chaosblink.runs import from_job  # a cluster's client is slow to import
 
         notes += from_job.needed_rights_notes(experiment)
-    return [*notes, f"(not checked: {for_platform.UNCHECKED_IF_MANAGED})"] if parts.managed else notes
+    return [*notes, f"(not checked: {file_promises.UNCHECKED_IF_MANAGED})"] if parts.managed else notes

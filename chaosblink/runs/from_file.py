@@ -57,7 +57,7 @@ def run(
     With `yes`, servers outside a cluster are listed and broken without a question.
     """
     parts = platform_file.read(file)
-    options = options.settled()  # draws the seed
+    options = options.with_seed_and_known_failures()
     check_options(options, earlier)
     resolved = resolver.choose(options, parts, progress)
     refuse_if_nothing_runs(file, parts, resolved, "run")

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from chaosblink import components
-from chaosblink.experiments import methods
+from chaosblink.experiments import applied_method, methods
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Tail
 from chaosblink.platforms import Target
@@ -48,7 +48,7 @@ def recording_redundancy(
         return not poller.awaits_redundancy
 
     with suppress(Timeout):
-        until(is_over, within + methods.REDUNDANCY_GRACE_S, f"{component} is redundant", every=EVERY_S)
+        until(is_over, within + applied_method.REDUNDANCY_GRACE_S, f"{component} is redundant", every=EVERY_S)
 
 
 class _RedundancyPoller:

@@ -15,7 +15,7 @@ from chaosblink.clients import extras
 from chaosblink.experiments import storm_plan
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
-from chaosblink.experiments.single_points import SinglePointExperiment
+from chaosblink.experiments.single_point_steps import SinglePointExperiment
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import GO_FILE
 from chaosblink.report.progress import RoundLine
@@ -46,8 +46,8 @@ def run_rounds(
     Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
     A dead recorder or a full disk raises FalseStart before a fault, and RecordingDamaged after it.
     """
-    if experiment.broken:
-        raise PlatformError(experiment.broken)
+    if experiment.why_broken:
+        raise PlatformError(experiment.why_broken)
     # The platform's plug-in may have to prepare each round, for example by moving the victims to another node.
     prepare = partial(extras.for_target(target).prepare, experiment.content.get("controls", []), run / experiment.name)
     needs_preparation = prepare()  # this call prepares the first round
@@ -101,8 +101,8 @@ def _announcement(current: PlannedRound, rounds: int, experiment: Experiment) ->
     """Return the line that tells the user which round begins."""
     if current.repeats:
         which = f"round {current.repeats} again"
-    elif isinstance(experiment, SinglePointExperiment) and rounds == 1 and experiment.turn:
-        which = experiment.turn  # such as `server 2 of 5`
+    elif isinstance(experiment, SinglePointExperiment) and rounds == 1 and experiment.turn_label:
+        which = experiment.turn_label  # such as `server 2 of 5`
     else:
         which = f"round {current.round} of {rounds}"
     line = RoundLine(f"{current.experiment}: {which}")

@@ -15,7 +15,7 @@ from functools import partial
 
 from chaosblink.activities import failure_detection_s
 from chaosblink.clients import extras
-from chaosblink.experiments.single_points import SinglePointExperiment
+from chaosblink.experiments.single_point_steps import SinglePointExperiment
 from chaosblink.history import Tail, append_records
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.round_timeline import TO_USER
@@ -122,7 +122,7 @@ class RoundAttempt:
     def _inject_and_undo(self, toolkit: ChildProcess) -> FaultTimes:
         """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
         context = self._context
-        within = max(EXPERIMENT_WITHIN_S, 2.0 * context.experiment.seconds)
+        within = max(EXPERIMENT_WITHIN_S, 2.0 * context.experiment.round_s)
         timeline = Tail(context.folder / TIMELINE)
 
         def poll_until_toolkit_ends() -> bool:

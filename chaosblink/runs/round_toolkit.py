@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.experiments.experiment_environment import carrier_variables
 from chaosblink.experiments.plan import PlannedRound
+from chaosblink.experiments.shell_variables import carrier_variables
 from chaosblink.history import NOTHING_DONE_PREFIX, read_events
 from chaosblink.injection.round_timeline import GO_VARIABLE
 from chaosblink.platforms import PlatformError

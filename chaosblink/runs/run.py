@@ -141,7 +141,7 @@ class Session:
     def usual_rounds(self) -> list[tuple[str, int]]:
         """Return the experiment and the usual seconds of each planned round."""
         planned = (self._chosen[each.experiment] for each in self._plan)
-        return [(each.name, each.storm_s + min(each.seconds, _LONGEST_ESTIMATE_S)) for each in planned]
+        return [(each.name, each.storm_s + min(each.round_s, _LONGEST_ESTIMATE_S)) for each in planned]
 
     def recording(self, name: str) -> Recording:
         """Run the experiment's rounds (once a session) and judge them; rounds that are missing are judged unknown."""

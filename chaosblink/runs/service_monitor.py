@@ -166,7 +166,8 @@ def _why_not_served(client: Client, since: int, now: int) -> str:
         return str(errors)
     for request, its_operations in client.by_request().items():
         if its_operations[-1].outcome != "ok":
-            return f"{client_label(client, request)} has not succeeded since it failed{errors_as_suffix(its_operations[-1:])}"
+            last_error = errors_as_suffix(its_operations[-1:])
+            return f"{client_label(client, request)} has not succeeded since it failed{last_error}"
     streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
     newest, oldest = streak[0], streak[-1]
     if newest.end - since < MIN_WINDOW_NS:

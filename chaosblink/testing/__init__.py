@@ -4,7 +4,8 @@ pytest-chaosblink ships this folder and pytest_plugin.py without the engine. The
 and pytest 7 alone, and import each other by relative names. Only code for tests inside a run may import the engine.
 """
 
-from .chaos import AsyncFault, Chaos, Fault
+from .chaos import Chaos
+from .fault import AsyncFault, Fault
 from .maintenance import Maintenance
 from .result import Leaders, Result
 

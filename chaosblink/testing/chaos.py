@@ -7,12 +7,11 @@ Waiting is written once, as generators, for both `with` and `async with` (`steps
 wait. It yields the block's value to enter the block, and then receives the block's exception, or None.
 
 If `chaosblink run` has started pytest itself, its rounds are already over. The fixture then gets that run as
-`under_way`, and only returns what it has recorded.
+`enclosing_run`, and only returns what it has recorded.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 import threading
@@ -24,6 +23,7 @@ from typing import Any, NoReturn
 import pytest
 
 from . import command, conclusion, steps
+from .fault import RELEASED, AsyncFault, Fault, FaultBase, fault_events
 from .maintenance import EXPERIMENT, READY, Maintenance, send
 from .result import Result
 
@@ -44,67 +44,14 @@ _NOT_FOR_TESTS = (
 _PYTEST_WORDING = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
 """The options in the engine's messages, and what they are called in pytest."""
 _HOW_TO_LEAVE_OUT = '-m "not chaos" leaves out these tests'
-_ROUND, _UNSERVED, _RELEASED = "round", "unserved.json", "released"
-"""The files through which a block talks to its run; the other side is the engine's runs/for_pytest.py."""
-
-
-def _fault_events(run: command.EngineRun, name: str) -> list[dict[str, Any]]:
-    """Return the events of the round in progress in which its fault took effect (`bitten`) or ended (`reverted`)."""
-    try:
-        timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
-    except FileNotFoundError:
-        return []
-    complete_lines = timeline.split(b"\n")[:-1]  # the run may be writing the last one
-    events = [json.loads(line) for line in complete_lines if b'"fault"' in line]
-    return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == name]
-
-
-class _Fault:
-    """What plain and async tests know of a fault. `results` gets the round's result once the block has ended."""
-
-    def __init__(self, run: command.EngineRun, victims: list[str], results: list[Result]) -> None:
-        self._run = run
-        self._results = results
-        self.victims = victims
-        """The servers that it has hit."""
-
-    def _await_service(self) -> steps.Waiter:
-        answer = self._run.folder / _UNSERVED
-        yield from self._run.wait_in_steps(answer.exists)
-        if not answer.exists():
-            raise AssertionError("the round ended before the clients were served")
-        if unserved := json.loads(answer.read_bytes()):
-            raise AssertionError(f"service did not return during the fault: {'; '.join(unserved)}")
-
-    @property
-    def result(self) -> Result:
-        """What the round measured."""
-        if not self._results:
-            raise AssertionError("the round is not over: read fault.result after the `with` block")
-        return self._results[0]
-
-
-class Fault(_Fault):
-    """A fault that lasts at least until the end of its `with` block."""
-
-    def wait_until_served(self) -> None:
-        """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
-        steps.drive(self._await_service())
-
-
-class AsyncFault(_Fault):
-    """A fault that lasts at least until the end of its `async with` block."""
-
-    async def wait_until_served(self) -> None:
-        """Wait as `Fault.wait_until_served` does, while the event loop keeps running."""
-        await steps.drive_async(self._await_service())
 
 
 class CurrentTest:
     """The faults of the current test. The fixture shares them with the plugin, and with what `chaos.on` returns."""
 
     def __init__(self) -> None:
-        self.busy = threading.Lock()
+        self.fault_lock = threading.Lock()
+        """Held while one of the test's runs is in progress."""
         self.results: list[Result] = []
         """The results that the current test has made."""
 
@@ -128,41 +75,43 @@ class Chaos:
     def __init__(
         self,
         config: pytest.Config,
-        shared: Path,
-        under_way: Any = None,
+        session_folder: Path,
+        enclosing_run: Any = None,
         *,
         platform: Path | None = None,
-        calls: CurrentTest | None = None,
+        current_test: CurrentTest | None = None,
     ) -> None:
-        """`shared` is the pytest session's temporary folder. `platform` replaces the file of `--chaos-platform`."""
+        """`platform` replaces the file of `--chaos-platform`."""
         self._config = config
-        self._shared = shared
-        self._under_way = under_way
+        self._session_folder = session_folder
+        self._enclosing_run = enclosing_run
         self._platform = platform
-        self._calls = calls or CurrentTest()
+        self._current_test = current_test or CurrentTest()
 
     def on(self, platform: str | os.PathLike[str]) -> Chaos:
         """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
-        if self._under_way:
+        if self._enclosing_run:
             pytest.skip("chaos.on needs its own rounds, and those of `chaosblink run` are over: use pytest")
         if not isinstance(platform, str | os.PathLike):
-            self._refuse("chaos.on takes the path of a platform file: write the file first, as YAML or JSON")
-        return Chaos(self._config, self._shared, platform=Path(platform).absolute(), calls=self._calls)
+            self._fail_as_bad_input("chaos.on takes the path of a platform file: write the file first, as YAML or JSON")
+        return Chaos(
+            self._config, self._session_folder, platform=Path(platform).absolute(), current_test=self._current_test
+        )
 
     def run(self, experiment: str | os.PathLike[str], rounds: int | None = None) -> Result:
         """Run an experiment, given by its name or file, and return what it measured. The default is one round."""
         name = os.fspath(experiment)
-        if self._under_way:
-            if name not in self._under_way.experiments:
+        if self._enclosing_run:
+            if name not in self._enclosing_run.experiments:
                 pytest.skip(f"{name} {conclusion.NOT_IN_RUN}")
-            folder = self._under_way.folder
-            return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
+            folder = self._enclosing_run.folder
+            return self._remember(Result(folder, folder / "index.html", self._enclosing_run.recording(name).verdicts))
         with ExitStack() as stack:
-            arguments = ["--rounds=1", *self._options()]  # a later option overrides an earlier one
+            arguments = ["--rounds=1", *self._run_options()]  # a later option overrides an earlier one
             if rounds is not None:
                 arguments.append(f"--rounds={rounds}")
-            run = steps.drive(self._start(stack, [*arguments, "--", name], block=False))
-            return steps.drive(self._finish(run))
+            run = steps.drive(self._start(stack, [*arguments, "--", name], holds_fault=False))
+            return steps.drive(self._release_and_await_result(run))
 
     def during(self, experiment: str | os.PathLike[str]) -> steps.DualContextManager[Fault, AsyncFault]:
         """Run one round, enter the block once its fault has hit, and keep the fault until the block ends."""
@@ -170,20 +119,24 @@ class Chaos:
             lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault)
         )
 
-    def _during(self, experiment: str, fault_class: type[_Fault]) -> steps.Waiter:
-        if self._under_way:
+    def _during(self, experiment: str, fault_class: type[FaultBase]) -> steps.Waiter:
+        if self._enclosing_run:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
-            run = yield from self._start(stack, [*self._options(), "--rounds=1", "--", experiment], block=True)
-            is_running = yield from run.wait_in_steps(lambda: _fault_events(run, "bitten"))
+            run = yield from self._start(
+                stack, [*self._run_options(), "--rounds=1", "--", experiment], holds_fault=True
+            )
+            is_running = yield from run.wait_in_steps(lambda: fault_events(run, "bitten"))
             if not is_running:
-                yield from self._finish(run)  # usually raises the run's own reason
+                yield from self._release_and_await_result(run)  # usually raises the run's own reason
                 raise AssertionError("no fault was injected, so the block was not run")
             results: list[Result] = []
-            victims = list(_fault_events(run, "bitten")[0]["victims"])
+            victims = list(fault_events(run, "bitten")[0]["victims"])
             error = yield fault_class(run, victims, results)  # the test's block runs here
-            ended_too_early = _fault_events(run, "reverted") or run.process.poll() is not None
-            results.append((yield from self._finish(run)))  # the data is checked, whatever the block found
+            ended_too_early = fault_events(run, "reverted") or run.process.poll() is not None
+            results.append(
+                (yield from self._release_and_await_result(run))
+            )  # the data is checked, whatever the block found
             if ended_too_early and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
@@ -192,51 +145,59 @@ class Chaos:
         return steps.DualContextManager(lambda _is_async: self._watch())
 
     def _watch(self) -> steps.Waiter:
-        if self._under_way:
+        if self._enclosing_run:
             pytest.skip("chaos.watch needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
-            arguments = [*self._options(), "--rounds=1", "--", EXPERIMENT]
-            run = yield from self._start(stack, arguments, block=False, watched=True)
+            arguments = [*self._run_options(), "--rounds=1", "--", EXPERIMENT]
+            run = yield from self._start(stack, arguments, holds_fault=False, watches_block=True)
             is_running = yield from run.wait_in_steps((run.folder / READY).exists)
             if not is_running:
-                yield from self._finish(run)
+                yield from self._release_and_await_result(run)
                 raise AssertionError("the round did not begin, so the block was not run")
             results: list[Result] = []
             send(run.folder, begins="the test's block")
             error = yield Maintenance(run.folder, results)  # the test's block runs here
             send(run.folder, ends="" if error is None else f"raised {type(error).__name__}")
-            results.append((yield from self._finish(run)))
+            results.append((yield from self._release_and_await_result(run)))
             if error is None:
                 results[0].keeps("maintenance-succeeds")  # the block may have outlasted the watch
 
     def _start(
-        self, stack: ExitStack, arguments: list[str], block: bool, watched: bool = False
+        self, stack: ExitStack, arguments: list[str], holds_fault: bool, watches_block: bool = False
     ) -> Generator[None, None, command.EngineRun]:
         """Wait until no other test's run is under way, and start ours. It ends with the stack at the latest."""
         if not command.engine_command():
-            self._refuse(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_HOW_TO_LEAVE_OUT}")
-        if not self._calls.busy.acquire(blocking=False):
+            self._fail_as_bad_input(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_HOW_TO_LEAVE_OUT}")
+        if not self._current_test.fault_lock.acquire(blocking=False):
             raise AssertionError("faults cannot overlap: call `chaos` again after the `with` block")
-        stack.callback(self._calls.busy.release)
-        lock = stack.enter_context((yield from command.await_session_lock(self._shared)))
+        stack.callback(self._current_test.fault_lock.release)
+        lock = stack.enter_context((yield from command.await_session_lock(self._session_folder)))
         directory = self._config.invocation_params.dir
         try:
             return stack.enter_context(
-                command.start_run(self._shared, arguments, directory, self._show, block, watched=watched, held=lock)
+                command.start_run(
+                    self._session_folder,
+                    arguments,
+                    directory,
+                    self._print_if_verbose,
+                    holds_fault=holds_fault,
+                    watches_block=watches_block,
+                    lock=lock,
+                )
             )
         except FileNotFoundError:  # an upgrade has removed the Python of pipx's environment
-            self._refuse(f"{command.engine_command()[0]} cannot be started: {command.HOW_TO_INSTALL}")
+            self._fail_as_bad_input(f"{command.engine_command()[0]} cannot be started: {command.HOW_TO_INSTALL}")
 
-    def _options(self) -> list[str]:
+    def _run_options(self) -> list[str]:
         """Return pytest's options and settings as options of `chaosblink run`."""
         config = self._config
         option = config.option
         try:
             words = shlex.split(" ".join([config.getini("chaos_options"), *option.chaos_options]))
         except ValueError as error:
-            self._refuse(f"chaosblink: --chaos-options: {error}; quote them as in a shell")
+            self._fail_as_bad_input(f"chaosblink: --chaos-options: {error}; quote them as in a shell")
         if wrong := [word for word in words if word.partition("=")[0] in _NOT_FOR_TESTS]:
-            self._refuse(f"chaosblink: tests cannot use {wrong[0]}: leave it out")
+            self._fail_as_bad_input(f"chaosblink: tests cannot use {wrong[0]}: leave it out")
         if file := self._platform or option.chaos_platform:
             words.append(f"--platform={file}")
         elif file := config.getini("chaos_platform"):
@@ -248,37 +209,37 @@ class Chaos:
             words.append("--strict")
         return words
 
-    def _finish(self, run: command.EngineRun) -> Generator[None, None, Result]:
+    def _release_and_await_result(self, run: command.EngineRun) -> Generator[None, None, Result]:
         """Let the fault end, and wait for the run's result."""
-        (run.folder / _RELEASED).touch()
+        (run.folder / RELEASED).touch()
         yield from run.wait_in_steps()
         if content := command.read_result(run.folder):
             folder = Path(content["folder"])
-            report = conclusion.report_folder(self._shared, folder, content["platform_id"]) / "index.html"
-            return self._noted(Result(folder, report, content=content))
+            report = conclusion.report_folder(self._session_folder, folder, content["platform_id"]) / "index.html"
+            return self._remember(Result(folder, report, content=content))
         if mismatch := command.version_mismatch(run.folder):
-            self._refuse(mismatch)
+            self._fail_as_bad_input(mismatch)
         message = command.read_output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
         for words, ours in _PYTEST_WORDING.items():
             message = message.replace(words, ours)
         if run.process.returncode == conclusion.EXIT_BAD_INPUT:
-            has_file = any(word.startswith("--platform") for word in self._options())
-            self._refuse(message if has_file else f"{message}; {_HOW_TO_LEAVE_OUT}")
+            has_file = any(word.startswith("--platform") for word in self._run_options())
+            self._fail_as_bad_input(message if has_file else f"{message}; {_HOW_TO_LEAVE_OUT}")
         raise pytest.fail.Exception(message, pytrace=False)
 
-    def _refuse(self, why: str) -> NoReturn:
+    def _fail_as_bad_input(self, why: str) -> NoReturn:
         """Fail the test, and give the session exit code 2. xdist would report `pytest.exit` as a crashed worker."""
-        self._shared.mkdir(mode=0o700, exist_ok=True)
-        (self._shared / command.REFUSED_MARKER).touch()
+        self._session_folder.mkdir(mode=0o700, exist_ok=True)
+        (self._session_folder / command.REFUSED_MARKER).touch()
         raise pytest.fail.Exception(why, pytrace=False) from None
 
-    def _noted(self, result: Result) -> Result:
+    def _remember(self, result: Result) -> Result:
         """Remember a result for the test's report, and end the test if its fault was not injected."""
-        self._calls.results.append(result)
+        self._current_test.results.append(result)
         result.check_fault()
         return result
 
-    def _show(self, line: str) -> None:
+    def _print_if_verbose(self, line: str) -> None:
         """Print a line of a run with -v, except the path of a report that the session's will replace."""
         terminal = self._config.pluginmanager.getplugin("terminalreporter")
         capture = self._config.pluginmanager.getplugin("capturemanager")

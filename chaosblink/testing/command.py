@@ -1,7 +1,7 @@
 """Starts `chaosblink run` as a child process for a test, and makes the tests of a session take turns.
 
 A run has its own process, because it changes the environment and the signal handlers, and must outlive a killed pytest.
-`shared` is the temporary folder of a pytest session. It holds the lock, and a folder for each command with its output
+A pytest session's temporary folder holds the lock, and a folder for each command with its output
 and its JSON result. The *engine* is the program `chaosblink`, which may be installed apart from this pytest plugin.
 A function that returns a generator yields whenever it has to wait, so that async tests can use it too (`steps`).
 """
@@ -55,26 +55,26 @@ def engine_environment() -> dict[str, str]:
 
 
 @contextmanager
-def session_lock(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
+def session_lock(session_folder: Path, alone: bool = True) -> Iterator[IO[str]]:
     """Wait until no run of this session is under way, and keep further ones waiting.
 
     Callers that are not `alone` may have their turn together, but never beside a run.
     """
     import fcntl  # Windows lacks it, and a project's other tests must still be collected there
 
-    shared.mkdir(mode=0o700, exist_ok=True)
-    with (shared / "lock").open("a") as lock:
+    session_folder.mkdir(mode=0o700, exist_ok=True)
+    with (session_folder / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
         yield lock
 
 
-def await_session_lock(shared: Path) -> Generator[None, None, IO[str]]:
+def await_session_lock(session_folder: Path) -> Generator[None, None, IO[str]]:
     """Wait as `session_lock` does, but in steps. The turn ends when the returned file is closed."""
     import fcntl
 
-    shared.mkdir(mode=0o700, exist_ok=True)
+    session_folder.mkdir(mode=0o700, exist_ok=True)
     while True:
-        lock = (shared / "lock").open("a")
+        lock = (session_folder / "lock").open("a")
         with suppress(BlockingIOError):
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return lock
@@ -82,9 +82,9 @@ def await_session_lock(shared: Path) -> Generator[None, None, IO[str]]:
         yield
 
 
-def command_folders(shared: Path) -> list[Path]:
+def command_folders(session_folder: Path) -> list[Path]:
     """Return the folders of a session's commands, the oldest first."""
-    return sorted(shared.glob("command-*"))
+    return sorted(session_folder.glob("command-*"))
 
 
 def read_output(folder: Path) -> str:
@@ -144,27 +144,27 @@ class EngineRun:
 
 @contextmanager
 def start_run(
-    shared: Path,
+    session_folder: Path,
     arguments: list[str],
     directory: Path,
     show: Callable[[str], None],
-    block: bool,
+    holds_fault: bool,
     *,
-    watched: bool = False,
-    held: IO[str] | None = None,
+    watches_block: bool = False,
+    lock: IO[str] | None = None,
 ) -> Iterator[EngineRun]:
     """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault.
 
-    With `block`, the run holds its fault until the test's `with` block ends. With `watched`, it injects no fault and
-    watches that block. `held` is the lock of a caller that has already waited for its turn.
+    With `holds_fault`, the run holds its fault until the test's `with` block ends. With `watches_block`, it injects no
+    fault and watches that block. `lock` is the lock of a caller that has already waited for its turn.
     """
-    with nullcontext(held) if held else session_lock(shared) as lock:
-        folder = shared / f"command-{len(command_folders(shared)):05d}"
+    with nullcontext(lock) if lock else session_lock(session_folder) as held_lock:
+        folder = session_folder / f"command-{len(command_folders(session_folder)):05d}"
         folder.mkdir()
         variables = {"CHAOSBLINK_PYTEST": str(os.getpid())}  # the run stops if this process dies
-        if block:
+        if holds_fault:
             variables["CHAOSBLINK_BLOCK"] = str(folder)
-        if watched:
+        if watches_block:
             variables["CHAOSBLINK_MAILBOX"] = str(folder)
         with (folder / OUTPUT).open("wb") as log:
             process = subprocess.Popen(
@@ -174,7 +174,7 @@ def start_run(
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                pass_fds=[lock.fileno()],  # if this worker dies, the others still wait for the clean-up
+                pass_fds=[held_lock.fileno()],  # if this worker dies, the others still wait for the clean-up
                 start_new_session=True,  # a signal for pytest's group must not abort that clean-up
             )
         try:

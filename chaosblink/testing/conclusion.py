@@ -1,7 +1,7 @@
 """Ends a pytest session: has the engine join its runs and its tests' results, and decides the exit code.
 
 Each use of the fixture `chaos` has started the *engine*, which is the program `chaosblink`, and has left a run's
-folder. The runs on one kind of platform become one report. `shared` is the session's temporary folder (see `command`).
+folder. The runs on one kind of platform become one report.
 """
 
 from __future__ import annotations
@@ -25,30 +25,33 @@ NOT_IN_RUN = "is not part of this run"
 """Ends the reason for a skip that gets no verdict."""
 
 
-def report_folder(shared: Path, run: Path, platform: str = "") -> Path:
+def report_folder(session_folder: Path, run: Path, platform: str = "") -> Path:
     """Return the session's run folder for a kind of platform; it is named after the first run that asks."""
-    link = shared / f"run{platform}"  # through this link, all xdist workers agree on the name
+    link = session_folder / f"run{platform}"  # through this link, all xdist workers agree on the name
     if not link.is_symlink():
         link.symlink_to(run.with_name(f"{run.name}-pytest"))
     return link.readlink()
 
 
 def conclude(
-    shared: Path, reports: list[pytest.TestReport], code: int, fail: Callable[[str, str], None] = lambda *_: None
+    session_folder: Path,
+    reports: list[pytest.TestReport],
+    code: int,
+    fail: Callable[[str, str], None] = lambda *_: None,
 ) -> tuple[int, str]:
     """Write the session's reports. Return pytest's exit code, or a worse one, and the text for the terminal.
 
     `fail` gets the name and the message of each failure that is not a test's, such as a broken promise.
     """
     runs_by_report: dict[Path, list[Path]] = {}
-    with command.session_lock(shared):  # waits for a run that is still cleaning up
-        commands = command.command_folders(shared)
+    with command.session_lock(session_folder):  # waits for a run that is still cleaning up
+        commands = command.command_folders(session_folder)
         results = [result for each in commands if (result := command.read_result(each))]
-        was_refused = (shared / command.REFUSED_MARKER).exists()
+        was_refused = (session_folder / command.REFUSED_MARKER).exists()
         for result in results:
             run = Path(result["folder"])
-            runs_by_report.setdefault(report_folder(shared, run, result["platform_id"]), []).append(run)
-        shutil.rmtree(shared)
+            runs_by_report.setdefault(report_folder(session_folder, run, result["platform_id"]), []).append(run)
+        shutil.rmtree(session_folder)
 
     # The report must not pass if the session went wrong in a way that no test shows, so we add a test for each gap.
     gaps = []

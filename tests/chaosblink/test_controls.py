@@ -11,6 +11,7 @@ from chaoslib.exceptions import InterruptExecution
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import controls
+from chaosblink.experiments import journal_redaction
 
 
 def test_a_platform_out_of_its_steady_state_is_refused_for_the_probe_that_failed(
@@ -46,7 +47,7 @@ def test_nothing_is_added_to_a_steady_state_or_without_a_component(content: dict
 
 
 def test_no_secret_reaches_log_or_journal(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
-    monkeypatch.setattr(controls, "_secrets", set())
+    monkeypatch.setattr(journal_redaction, "_secrets", set())
     monkeypatch.setattr(controls, "_holds_platform", threading.Event())
     controls.configure_control({}, {"portal": {"token": "correct-horse", "more": {"key": "correct-horse-battery"}}})
     monkeypatch.setattr(controls.logger, "propagate", True)

@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from chaosblink.injection.journal import Entry, FaultError, load
 from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import DEFAULT_NAME
@@ -36,7 +36,7 @@ def test_an_experiment_file_may_name_a_control_as_an_earlier_release_did(tmp_pat
     ours, copy = EXPERIMENTS_FOLDER / "kubernetes/node-kill.yaml", tmp_path / "node-kill.yaml"
     copy.write_text(ours.read_text().replace("blinkchamber.cluster.move_to_worker", f"chaosblink.{module}"))
     assert copy.read_text() != ours.read_text()
-    assert experiment.find(str(copy)).content == experiment.find(str(ours)).content
+    assert experiment_file.find(str(copy)).content == experiment_file.find(str(ours)).content
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from blinkchamber.local.target import LocalTarget
 from blinkchamber.runs.run import run
 from chaosblink import faults
 from chaosblink.clients.workload import bystander_paths, focus_paths
-from chaosblink.experiments import experiment, for_platform, methods, refusals
+from chaosblink.experiments import experiment, experiment_file, for_platform, methods, refusals, selection
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.faults.drain import WITHOUT
@@ -22,7 +22,7 @@ from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 IN_NAMESPACES = [name for name in faults.names() if faults.needs(name) is Needs.NAMESPACES]
-EVERY = [experiment.read(file) for file in experiment.installed_files().values()]
+EVERY = [experiment_file.read(file) for file in experiment.installed_files().values()]
 each = pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
 
 
@@ -35,7 +35,7 @@ def test_the_toolkit_accepts_it(one: Experiment) -> None:
 def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.component == one.tags[0]
     assert one.component in COMPONENT_CLASSES
-    assert one.seconds > 0
+    assert one.round_s > 0
     first, *others = [control["provider"]["module"] for control in one.content["controls"]]
     assert first == "chaosblink.controls"
     assert set(others) <= {"blinkchamber.cluster.move_to_worker"}
@@ -89,11 +89,11 @@ def test_every_experiment_is_judged_and_every_promise_names_experiments_that_are
 def test_the_default_experiments_are_those_of_the_main_job() -> None:
     kills = {"identity-node-kill": 2, "postgresql-primary-kill": 3, "redis-master-kill": 3, "vault-leader-kill": 3}
     planned = {"postgresql-switchover": 2, "redis-switchover": 2}
-    assert {one.name: one.rounds for one in experiment.choose_installed(Options(), pytest.fail)} == kills | planned
+    assert {one.name: one.rounds for one in selection.choose_installed(Options(), pytest.fail)} == kills | planned
 
 
 def test_the_list_shows_each_experiment_with_its_default_flag_and_duration() -> None:
-    lines = experiment.table(pytest.fail).splitlines()
+    lines = selection.table(pytest.fail).splitlines()
     assert len(lines) == 1 + len(EVERY)
     [vault] = [line for line in lines if line.startswith("vault-leader-kill ")]
     assert vault.split()[:4] == ["vault-leader-kill", "yes", "45", "s"]

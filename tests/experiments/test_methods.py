@@ -6,7 +6,7 @@ import pytest
 import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink.experiments import experiment, for_platform, methods
+from chaosblink.experiments import experiment_file, file_promises, for_platform, methods
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
@@ -48,7 +48,7 @@ def test_a_server_that_restarts_at_once_is_not_held_and_its_redundancy_counts_fr
     assert inject["stays_down"] is False
     assert [each["component"] for each in waits] == ["postgresql", "pooler"]
     assert ("revert", None) in steps(freeze)
-    promised = {each.id: each for each in for_platform.promises_for([kill], description, {})}
+    promised = {each.id: each for each in file_promises.promises_for([kill], description, {})}
     assert promised["postgresql-redundant-within"].arguments == {"since": "t0"}
 
 
@@ -61,7 +61,7 @@ def test_a_staged_kill_is_undone_even_if_servers_restart_at_once(tmp_path):
 def test_an_experiment_can_have_its_own_bound(tmp_path):
     description = described(tmp_path, {"*": {"back_within": 8}, "*-freeze": {"back_within": "40s"}})
     chosen = made(description, "postgresql-primary-isolate", "postgresql-primary-freeze")
-    promised = for_platform.promises_for(chosen, description, {})
+    promised = file_promises.promises_for(chosen, description, {})
     for checker in ("outage", "steps_down"):
         bounds = {name: each.bound for each in promised if each.checker == checker for name in each.experiments}
         assert bounds == {"postgresql-primary-isolate": 8000, "postgresql-primary-freeze": 40000}
@@ -74,13 +74,13 @@ def test_a_followers_power_off_lasts_until_the_clients_are_served():
         "clients_are_served",
         "revert",
     ]
-    assert "recovers-by-itself" in {each.id for each in for_platform.promises_for([one], FileSettings(SERVERS), {})}
+    assert "recovers-by-itself" in {each.id for each in file_promises.promises_for([one], FileSettings(SERVERS), {})}
 
 
 def test_every_method_is_valid_and_judged_by_its_data_and_its_outage():
     description = FileSettings(SERVERS)
     chosen = for_platform.experiments_from_methods(description, ["postgresql"]).values()
-    promised = for_platform.promises_for(chosen, description, {})
+    promised = file_promises.promises_for(chosen, description, {})
     assert {each.name for each in chosen if each.only_if_named} == {
         *(f"postgresql-{name}" for name in ("all-kill", "kill-again", "primary-full-disk", "switchover-again")),
         *(f"postgresql-{role}-{name}" for role in ("primary", "standby") for name in ("delay", "power-off")),
@@ -124,7 +124,7 @@ def test_a_mistake_about_a_method_names_the_file(tmp_path, extension, said):
     content = {"title": "t", "description": "d", "tags": ["vault"], "extensions": [{"name": "chaosblink", **extension}]}
     (file := tmp_path / "mine.json").write_text(json.dumps(content | {"method": []}))
     with pytest.raises(PlatformError, match=r"^\S+mine.json: ") as caught:
-        experiment.find(str(file))
+        experiment_file.find(str(file))
     assert said in str(caught.value)
 
 

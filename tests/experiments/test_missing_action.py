@@ -6,7 +6,7 @@ import pytest
 
 from blinkchamber import actions as added
 from chaosblink import actions
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from chaosblink.instances import PlatformError
 
 
@@ -17,4 +17,4 @@ def test_the_engine_alone_says_whose_action_it_is(tmp_path, monkeypatch, name):
     content = {"title": "a", "description": "b", "method": [{"type": "action", "name": "c", "provider": provider}]}
     (file := tmp_path / "mine.json").write_text(json.dumps(content))
     with pytest.raises(PlatformError, match=f"{name}', because it is for BlinkChamber only"):
-        experiment.find(str(file))
+        experiment_file.find(str(file))

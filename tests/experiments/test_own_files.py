@@ -17,7 +17,13 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from chaoslib.provider.process import run_process_activity
 from chaoslib.secret import load_secrets
 
-from chaosblink.experiments import experiment, experiment_environment, plan, refusals
+from chaosblink.experiments import (
+    experiment_file,
+    plan,
+    refusals,
+    selection,
+    shell_variables,
+)
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import Instance, PlatformError
@@ -43,7 +49,7 @@ WEB = {"type": "http", "url": "http://127.0.0.1:1/", "headers": {"Authorization"
 def _found(folder: Path, **content: Any) -> Experiment:
     file = folder / "mine.json"
     file.write_text(json.dumps({"title": "Mine", "description": "N/A", "tags": ["vault"], "method": [KILL]} | content))
-    return experiment.find(str(file))
+    return experiment_file.find(str(file))
 
 
 @pytest.mark.parametrize(
@@ -154,7 +160,7 @@ def test_an_unknown_server_is_refused_before_the_first_fault(tmp_path: Path) -> 
 
 def test_a_url_must_be_downloaded_first() -> None:
     with pytest.raises(PlatformError, match="download it"):
-        experiment.find("https://example.org/experiment.json")
+        experiment_file.find("https://example.org/experiment.json")
 
 
 def test_a_custom_action_may_call_ours(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -190,9 +196,9 @@ def test_variables_come_from_files_and_options(
     (tmp_path / name).write_text(text)
     mine = _found(tmp_path, tags=[], method=[_kill("${who}")], configuration={"who": {"type": "env", "key": "WHO"}})
     options = Options((str(mine.file),), seed=1, var_files=(str(tmp_path / name),))
-    assert experiment.choose_installed(options, print)[0].component == "redis"
+    assert selection.choose_installed(options, print)[0].component == "redis"
     options = replace(options, variables=("who=edge/any",))
-    [chosen] = experiment.choose_installed(options, print)
+    [chosen] = selection.choose_installed(options, print)
     assert chosen.component == "edge"
     assert f"--var who=edge/any --var-file {tmp_path / name}" in plan.plan_rounds([chosen], options)[0].command
 
@@ -208,7 +214,7 @@ def test_variables_come_from_files_and_options(
 def test_bad_variables_are_refused(variables: tuple[str, ...], text: str, why: str, tmp_path: Path) -> None:
     (tmp_path / "vars.yaml").write_text(text)
     with pytest.raises(PlatformError, match=why):
-        experiment.find(str(_found(tmp_path).file), variables, (str(tmp_path / "vars.yaml"),))
+        experiment_file.find(str(_found(tmp_path).file), variables, (str(tmp_path / "vars.yaml"),))
 
 
 @pytest.mark.parametrize("arguments", ["$PGHOST", ["-c", "echo $PGHOST"], {"-c": "echo $PGHOST"}], ids=str)
@@ -219,7 +225,7 @@ def test_a_command_sees_the_callers_variables(arguments: Any, tmp_path: Path, mo
     text = mine.write(tmp_path / "told.json").read_text()
     assert "it's mine" not in text
     assert "eval" not in text
-    for name, value in experiment_environment.carrier_variables().items():
+    for name, value in shell_variables.carrier_variables().items():
         monkeypatch.setenv(name, value)
     assert run_process_activity(json.loads(text)["method"][1], {"any": 1}, {})["stdout"] == "it's mine\n"
 
@@ -289,7 +295,7 @@ def test_secrets_come_from_the_callers_vault(vault: str, tmp_path: Path, monkeyp
     text = mine.write(tmp_path / "told.json").read_text()
     assert SECRET not in text
     assert load_secrets(json.loads(text)["secrets"]) == {"portal": {"token": SECRET}}
-    experiment.read.cache_clear()
+    experiment_file.read.cache_clear()
     with pytest.raises(PlatformError, match="Vault did not return the secret other"):
         _found(tmp_path, configuration=configuration, secrets={"portal": {"type": "vault", "path": "other"}})
 

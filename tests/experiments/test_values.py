@@ -12,7 +12,7 @@ from chaoslib.secret import load_secrets
 
 from blinkchamber.components import COMPONENT_CLASSES
 from chaosblink import actions, controls, probes
-from chaosblink.experiments import experiment, variables
+from chaosblink.experiments import experiment_file, selection, variables
 from chaosblink.experiments.options import Options
 from chaosblink.injection import arguments
 from chaosblink.injection.stages import check_successor
@@ -42,7 +42,7 @@ def step(func, given=LEADER, more="", module="chaosblink.actions"):
 def found(folder, method, before="", pairs=(), files=(), complain=pytest.fail):
     (folder / "mine.yaml").write_text(f"{HEAD}{before}\nmethod:\n{method}")
     options = Options((str(folder / "mine.yaml"),), variables=pairs, var_files=tuple(map(str, files)))
-    return experiment.choose_installed(options, complain)[0].content
+    return selection.choose_installed(options, complain)[0].content
 
 
 def passed(content, number=0):
@@ -139,7 +139,7 @@ def test_a_variable_that_no_experiment_uses_is_named(tmp_path):
 def test_an_empty_experiment_is_named(tmp_path, text):
     (tmp_path / "mine.yaml").write_text(text)
     with pytest.raises(PlatformError, match=r"mine\.yaml is empty"):
-        experiment.find(str(tmp_path / "mine.yaml"))
+        experiment_file.find(str(tmp_path / "mine.yaml"))
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from blinkchamber.local.layout import load_values
 from chaosblink import cli
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from nightly import nights, page, parts, results, steps
 from nightly.parts import CHAOSBLINK, Experiments, Size
 from nightly.rules import Criterion
@@ -56,7 +56,7 @@ def gate(home, recording, monkeypatch):
         return result
 
     monkeypatch.setattr(steps, "call", in_process)
-    monkeypatch.setattr(Experiments, "_wanted", lambda *_: [experiment.find(KILL)])
+    monkeypatch.setattr(Experiments, "_wanted", lambda *_: [experiment_file.find(KILL)])
     return judge
 
 

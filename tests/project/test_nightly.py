@@ -18,7 +18,7 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink import cli
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment, experiment_file
 from chaosblink.system.locations import ROOT
 from nightly.parts import CHAOSBLINK, PARTS, PLATFORM, Experiments, Size
 from nightly.shards import split
@@ -122,9 +122,9 @@ def test_a_step_of_the_default_night_leaves_time_for_its_platform_within_an_hour
 
 
 def test_shards_are_balanced_by_time() -> None:
-    one = experiment.find("edge-kill")
-    every = [replace(one, name=f"takes-{seconds}", seconds=seconds) for seconds in (10, 20, 30, 60)]
-    assert [[each.seconds for each in shard] for shard in split(every, 2, 1)] == [[60], [30, 20, 10]]
+    one = experiment_file.find("edge-kill")
+    every = [replace(one, name=f"takes-{seconds}", round_s=seconds) for seconds in (10, 20, 30, 60)]
+    assert [[each.round_s for each in shard] for shard in split(every, 2, 1)] == [[60], [30, 20, 10]]
 
 
 def test_no_run_waits_for_another_job() -> None:

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.cli.options import one_line_errors
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import promises, verdicts
 from chaosblink.judgement.deciding import known
@@ -153,8 +153,8 @@ def ran(tmp_path, monkeypatch, key):
         @click.command()
         @one_line_errors
         def command():
-            options = replace(case.options, rounds=1).settled()
-            found = [*map(experiment.find, (chosen, *also))]
+            options = replace(case.options, rounds=1).with_seed_and_known_failures()
+            found = [*map(experiment_file.find, (chosen, *also))]
             raise SystemExit(run_and_report.run_experiments(target, found, options, print, EarlierRuns(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
@@ -248,7 +248,7 @@ def test_a_run_that_is_killed_after_its_last_round_fails(ran):
 
 def test_known_failures_reach_a_job_without_their_file(tmp_path):
     (file := tmp_path / "known.yaml").write_text("- {promise: [a, b/c], until: 2030-01-31, reason: see $(HOME)}")
-    entries, words = known.read(str(file)), Options(known=str(file)).settled().arguments()
+    entries, words = known.read(str(file)), Options(known=str(file)).with_seed_and_known_failures().arguments()
     file.unlink()
     assert "$" not in "".join(words)
     assert known.read(words[words.index("--known") + 1]) == entries
@@ -261,7 +261,7 @@ def test_known_failures_reach_a_job_without_their_file(tmp_path):
 def test_a_bad_list_is_refused_before_the_run(tmp_path, rest):
     (file := tmp_path / "known.yaml").write_text(f"- {{promise: a, {rest}}}")
     with pytest.raises(PlatformError, match=r"known\.yaml"):
-        Options(known=str(file)).settled()
+        Options(known=str(file)).with_seed_and_known_failures()
 
 
 @pytest.mark.parametrize("ceiling", ["soon", "-1", ".inf", ".nan", "true", "[1]", "7s, verdict: unknown"])

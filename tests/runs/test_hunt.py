@@ -11,7 +11,7 @@ import pytest
 
 from blinkchamber.runs import hunt
 from blinkchamber.runs.hunt import Attempt, Outcome
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from chaosblink.instances import PlatformError
 
 
@@ -22,7 +22,7 @@ def test_every_stage_is_valid_and_is_tried_before_any_delay(store):
     attempts = list(itertools.islice(hunt.attempts_at_each_stage(experiments, random.Random(1)), 2 * len(every)))
     assert (len(experiments), set(attempts[: len(every)])) == (5, every)
     for each in attempts[len(every) :]:
-        staging = experiment.find(each.experiment, (f"stage={each.stage}", f"delay={each.delay_s}")).staging
+        staging = experiment_file.find(each.experiment, (f"stage={each.stage}", f"delay={each.delay_s}")).staging
         assert (staging.stage, staging.delay_s, each.delay_s > 0) == (each.stage, each.delay_s, True)
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.runs import suites
-from chaosblink.experiments import experiment, plan
+from chaosblink.experiments import experiment, experiment_file, plan
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.judgement import attempts, verdicts
@@ -25,7 +25,7 @@ from chaosblink.report.overview import summary
 from chaosblink.runs import false_start, run, run_and_report
 
 DUE = attempts.rounds_to_repeat
-CHOSEN = [experiment.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
+CHOSEN = [experiment_file.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
 
 
 class Rounds:

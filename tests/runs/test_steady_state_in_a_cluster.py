@@ -11,7 +11,7 @@ from chaoslib.hypothesis import run_steady_state_hypothesis
 from chaoslib.run import EventHandlerRegistry
 
 from chaosblink import controls
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment_file
 from tests.support.kubernetes import fake_api
 from tests.support.kubernetes.fake_api import CONTEXT, FakeApi
 
@@ -65,7 +65,7 @@ def api(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeApi]:
 def test_an_unhealthy_cluster_is_refused(
     api: FakeApi, name: str, path: str, whole: list[dict[str, Any]], broken: list[dict[str, Any]]
 ) -> None:
-    found = experiment.find(name).content
+    found = experiment_file.find(name).content
     hypothesis = found["steady-state-hypothesis"]
     asked = [probe for probe in hypothesis["probes"] if probe["provider"]["module"].startswith("chaosk8s")]
     content = {"title": name, "steady-state-hypothesis": {**hypothesis, "probes": asked}}

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from chaosblink import faults
 from chaosblink.cli import main
 from chaosblink.clients.spec import Service, Spec
-from chaosblink.experiments import experiment, plan, resolver, storm_plan
+from chaosblink.experiments import experiment_file, plan, resolver, selection, storm_plan
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.storm_plan import DrawnFault, Wave, draw_waves
 from chaosblink.platforms import Instance
@@ -46,7 +46,7 @@ def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
     waves = draw_waves(1, 300, storm_plan.refused_faults(target))
     assert {each.fault for wave in waves for each in wave.faults} == {"kill", "pause"}
     assert "\nisolate is not run: loopback\n" in storm_plan.plan_text(target, 1, 300, "")
-    assert resolver.refusals_by_platform_kind("kubernetes", [experiment.find("storm")]) == {
+    assert resolver.refusals_by_platform_kind("kubernetes", [experiment_file.find("storm")]) == {
         "storm": "a storm needs a local platform"
     }
 
@@ -63,7 +63,7 @@ def test_a_patient_writer_stays_with_the_leader_of_every_store_that_a_wave_may_h
 
 def test_the_printed_command_replays_the_same_round(monkeypatch):
     def planned(options):
-        (chosen,) = experiment.choose_installed(options, pytest.fail)
+        (chosen,) = selection.choose_installed(options, pytest.fail)
         assert chosen.content["method"][0]["provider"]["arguments"] == {"seconds": 60, "recovers_within": 90}
         return plan.plan_rounds([chosen], options)
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.experiments import experiment
+from chaosblink.experiments import experiment, experiment_file
 from chaosblink.runs import round_toolkit
 from chaosblink.system.child_process import ChildProcess
 
@@ -58,7 +58,7 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     )
     (folder / "logs").mkdir()
     planned: Any = SimpleNamespace(seed=1, set=1)
-    round_toolkit.start("not-there", experiment.find(str(tmp_path / "mine.json")), planned, folder, weakened=False)
+    round_toolkit.start("not-there", experiment_file.find(str(tmp_path / "mine.json")), planned, folder, weakened=False)
     [(command, environment)] = started
     callers = {**os.environ, "HOME": str(tmp_path), "PYTHONPATH": str(tmp_path), "CHAOSBLINK_STATE": str(tmp_path)}
     done = subprocess.run(command, env={**callers, **environment}, capture_output=True, text=True, check=False)

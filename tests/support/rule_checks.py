@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 from click.testing import CliRunner
 
-from chaosblink.cli import conformance_command, main
+from chaosblink.cli import conformance_reading, main
 from chaosblink.conformance.live import apply_rules
 from chaosblink.waiting import until
 from tests.support.user_commands import written
@@ -22,8 +22,8 @@ class Rules:
         return written(self.folder, self.content)
 
     def results(self, before=()):
-        with conformance_command._open_read_only(
-            "test", self.file, conformance_command._entries_with_rules(self.file)
+        with conformance_reading._open_read_only(
+            "test", self.file, conformance_reading._entries_with_rules(self.file)
         ) as (target, _):
             return {each.rule: each for each in apply_rules(target, before=before)}
 

@@ -32,7 +32,9 @@ def report(outcome, message=None, **more):
 @pytest.mark.parametrize(("second", "code"), [(None, 0), ("lost", 1)])
 def test_a_broken_promise_fails_the_session_and_its_junit_although_every_test_passed(tmp_path, second, code):
     ran(tmp_path, None, second)
-    (tmp_path / "test_it.py").write_text("import shutil\ndef test_it(chaos): shutil.move('shared', chaos._shared)")
+    (tmp_path / "test_it.py").write_text(
+        "import shutil\ndef test_it(chaos): shutil.move('shared', chaos._session_folder)"
+    )
     words = [sys.executable, "-m", "pytest", "--junitxml=junit.xml"]
     assert subprocess.run(words, cwd=tmp_path, timeout=300).returncode == code
     failed = [each.get("name") for each in ElementTree.parse(tmp_path / "junit.xml").findall(".//failure/..")]

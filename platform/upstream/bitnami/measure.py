@@ -106,7 +106,7 @@ def run(
 ) -> list[Path]:
     """Run one round on a new installation, and return its folder; none if the suite could not start."""
     file = HERE / f"{store}.yaml"
-    options = Options((experiment,), rounds=1, slow_machine=True, known=known).settled()
+    options = Options((experiment,), rounds=1, slow_machine=True, known=known).with_seed_and_known_failures()
     with installation(kind, plan, say) as made:
         made.install()
         faults.allow_chaos(kind, file)

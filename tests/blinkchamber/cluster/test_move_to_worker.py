@@ -14,7 +14,7 @@ from chaoslib.exceptions import InterruptExecution
 from blinkchamber import probes
 from blinkchamber.cluster import move_to_worker, placement
 from blinkchamber.rounds.extras import PlatformExtras
-from chaosblink.experiments import experiment
+from chaosblink.experiments import selection
 from chaosblink.experiments.options import Options
 from chaosblink.injection.round_timeline import ROUND_VARIABLE
 from chaosblink.platforms import PlatformError
@@ -70,7 +70,7 @@ def test_a_run_moves_before_any_client_starts_and_ends_if_it_cannot(tmp_path, mo
     """The real program runs, and finds no platform. A move during a round would look like a second leader."""
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(rounds, "BackgroundClients", lambda *_: pytest.fail("clients started first"))
-    (chosen,) = experiment.choose_installed(Options(experiments=("node-kill",)), print)
+    (chosen,) = selection.choose_installed(Options(experiments=("node-kill",)), print)
     target: Any = SimpleNamespace(name="absent", extras=lambda: PlatformExtras(target))
     with pytest.raises(PlatformError, match="the move to a worker exited unexpectedly with code 1: "):
         rounds.run_rounds(target, tmp_path, chosen, [], False, print)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.experiments import for_platform
+from chaosblink.experiments import file_promises, for_platform
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import get_checker
@@ -121,6 +121,6 @@ def test_only_plain_writes_close_to_a_fault_in_their_store_may_be_lost(recorded,
 def test_a_platform_file_s_redis_may_lose_writes_only_with_may_lose(may_lose, second, verdict):
     description = FileSettings({"redis": may_lose})
     chosen = for_platform.experiments_from_methods(description, [])["storm"]
-    promised = for_platform.promises_for([chosen], description, {"redis": 1})
+    promised = file_promises.promises_for([chosen], description, {"redis": 1})
     [promise] = [each for each in promised if get_checker(each.checker).is_about_loss]
     assert get_checker(promise.checker).check(losing(second), promise.bound, **promise.arguments).verdict == verdict

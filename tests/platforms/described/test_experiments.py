@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink.experiments import file_choice, for_platform, storm_plan
+from chaosblink.experiments import file_choice, file_promises, for_platform, storm_plan
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -69,7 +69,7 @@ def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, var
 def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_path):
     parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{postgresql-primary-kill: {{may_lose: 2s}}}}"))
     [kill] = file_choice.choose_experiments(parts, Options())
-    found = for_platform.promises_for([replace(kill, file=Path("mine.yaml"))], FileSettings(parts.content), {})
+    found = file_promises.promises_for([replace(kill, file=Path("mine.yaml"))], FileSettings(parts.content), {})
     assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
 
 
@@ -197,6 +197,6 @@ def test_a_promise_about_lost_writes_says_whose_writes_cannot_be_looked_for():
     content = {"postgresql": {}, "paths": {"order": {"method": "POST"}, "home": {}}, "locustfile": "users.py"}
     description = FileSettings(content)
     kill = for_platform.experiments_from_methods(description, ["postgresql"])["postgresql-primary-kill"]
-    [lost] = [each for each in for_platform.promises_for([kill], description, {}) if each.checker == "durability"]
+    [lost] = [each for each in file_promises.promises_for([kill], description, {}) if each.checker == "durability"]
     assert lost.sentence.endswith("this covers the suite's own writers, but not the path order, the locustfile")
     assert lost.case_name.startswith("No acknowledged write is lost, no refused one appears")

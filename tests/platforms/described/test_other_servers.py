@@ -8,7 +8,7 @@ import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import components
-from chaosblink.experiments import file_choice, for_platform, server_groups, single_points
+from chaosblink.experiments import file_choice, file_promises, server_groups, single_points
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -60,7 +60,7 @@ def chosen(target, *names, **options):
 
 
 def promised(target, name):
-    found = for_platform.promises_for(chosen(target, name), FileSettings(target.parts.content), {"redis": 3})
+    found = file_promises.promises_for(chosen(target, name), FileSettings(target.parts.content), {"redis": 3})
     return {each.id.partition("-after-")[0]: each for each in found}
 
 
@@ -86,7 +86,7 @@ def test_each_pod_gets_an_experiment_that_can_be_repeated_by_its_name(opened):
     ]
     for each in every:
         ensure_experiment_is_valid(each.content)
-        assert chosen(target, each.argument) == [each]
+        assert chosen(target, each.command_line_name) == [each]
         assert (each.rounds, each.faults, each.file.suffix) == (1, {"kill"}, "")
     with pytest.raises(PlatformError, match=r"names no server of the platform file, did you mean server-cache-\d-kill"):
         chosen(target, "server-cache-3-kill")
@@ -221,7 +221,7 @@ def test_describe_proposes_the_other_workloads_as_comments(shop):
 
 def test_servers_are_counted_in_the_order_of_their_turns(opened):
     every = single_points.with_turn_labels(chosen(opened(), "each-server-kill")[::-1])
-    assert [each.turn for each in every] == [f"server {n} of 4" for n in range(1, 5)]
+    assert [each.turn_label for each in every] == [f"server {n} of 4" for n in range(1, 5)]
 
 
 def test_a_pods_log_is_cleaned_and_one_that_cannot_be_read_says_so(opened, shop, monkeypatch):

@@ -12,7 +12,7 @@ import pytest
 import redis
 from prometheus_client.parser import text_string_to_metric_families
 
-from chaosblink.cli import conformance_command
+from chaosblink.cli import conformance_reading
 from chaosblink.discovery.members import Member, reachable_host, server_list_for_file
 from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.waiting import until
@@ -130,7 +130,7 @@ def test_several_files_give_one_table_and_the_worst_exit_code(sound, tmp_path):
 def test_a_failed_call_leaves_no_ready_behind(sentinel, tmp_path, monkeypatch, words):
     assert answer(tmp_path, "--from", sentinel)["verdict"] == "READY"
     if "interrupted" in words:
-        monkeypatch.setattr(conformance_command, "read_clusters", lambda *_: signal.raise_signal(signal.SIGTERM))
+        monkeypatch.setattr(conformance_reading, "read_clusters", lambda *_: signal.raise_signal(signal.SIGTERM))
     assert command("conformance", *words, f"--output={tmp_path}/out").exit_code >= 2
     assert [file.name for file in holds(tmp_path / "out", "READY")] == ["conformance.prom"]  # in its help text
     assert not any(metric(tmp_path, "ready").values())

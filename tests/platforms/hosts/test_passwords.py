@@ -16,7 +16,7 @@ import pytest
 import redis
 
 from chaosblink import components
-from chaosblink.cli import conformance_command
+from chaosblink.cli import conformance_reading
 from chaosblink.clients.spec import Spec
 from chaosblink.components import own_machine, passwords
 from chaosblink.components.entry import CA_CERT_KEY, CERTIFIED_NAMES
@@ -420,7 +420,7 @@ def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path,
             "account": {"token": "env:VAULT_TOKEN"},
         }
         file = written(tmp_path, {"vault": entry})
-        with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+        with conformance_reading._open_read_only("test", file, conformance_reading._entries_with_rules(file)) as (
             target,
             _,
         ):
@@ -528,7 +528,7 @@ def test_the_stock_client_of_a_file_checks_the_masters_name(sets, tmp_path, call
     content = {"redis": {"processes": {"r": f"localhost:{master}"}, "tls": True, **account}}
     content["sentinel"] = {"processes": {"s": f"{HERE}:{sets.start(PASSWORD, 'ours', mymaster=master)}"}, **account}
     file = written(tmp_path, content)
-    with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+    with conformance_reading._open_read_only("test", file, conformance_reading._entries_with_rules(file)) as (
         target,
         _,
     ):

@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from chaosblink import components
-from chaosblink.cli import conformance_command
+from chaosblink.cli import conformance_reading
 from chaosblink.waiting import until
 from tests.support.hosts.from_address import answer, refusal
 from tests.support.hosts.postgresql_fixes import running
@@ -79,7 +79,7 @@ def test_a_run_learns_the_ttl_without_a_superuser(cluster, tmp_path):
     cluster.sql("db1", "CREATE ROLE app LOGIN")
     cluster.wait_for("db2", "SELECT to_regrole('app') IS NOT NULL")
     file = rules_without(cluster, tmp_path, username="app").file
-    with conformance_command._open_read_only("test", file, conformance_command._entries_with_rules(file)) as (
+    with conformance_reading._open_read_only("test", file, conformance_reading._entries_with_rules(file)) as (
         target,
         _,
     ):

@@ -1,6 +1,6 @@
 """The promises that a platform file gives an experiment."""
 
-from chaosblink.experiments import file_choice, for_platform
+from chaosblink.experiments import file_choice, file_promises
 from chaosblink.experiments.methods import FileSettings
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import run_promises
@@ -12,6 +12,6 @@ def promised(folder, text, *names, copies=5, **options):
     """Return the promises of a run by their ids, as they are read from its folder."""
     parts = platform_file.read(written(folder, text))
     chosen = file_choice.choose_experiments(parts, Options(names, **options))
-    found = for_platform.promises_for(chosen, FileSettings(parts.content), {"postgresql": copies})
+    found = file_promises.promises_for(chosen, FileSettings(parts.content), {"postgresql": copies})
     run_promises.store_promises(folder, found)
     return {each.id: each for each in run_promises.promises_in_force(folder)}

@@ -29,7 +29,7 @@ from blinkchamber.cli.options import (
 )
 from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import local_platform_names
-from chaosblink.cli import cluster_commands, conformance_command, run_commands, watch_command
+from chaosblink.cli import cluster_commands, conformance_command, report_commands, run_commands, watch_command
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import TARGET_VARIABLE, PlatformError, open_target
 
@@ -147,15 +147,15 @@ def rollback(name: str, file: Path | None) -> None:
     _invoke_engine(run_commands.rollback, name=name, file=file)
 
 
-@_extends(run_commands.report)
+@_extends(report_commands.report)
 def report(run: Path, **options: Any) -> None:
     """The folder of `load --find-knee` gets its page again."""
     from blinkchamber.load import load_page
 
     if (run / load_page.KNEE_FILE).exists():
-        click.echo(load_page.render(run_commands.folder_for_report(run)))
+        click.echo(load_page.render(report_commands.folder_for_report(run)))
     else:
-        _invoke_engine(run_commands.report, run=run, **options)
+        _invoke_engine(report_commands.report, run=run, **options)
 
 
 @_extends(cluster_commands.describe)

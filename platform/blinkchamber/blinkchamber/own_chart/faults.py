@@ -17,7 +17,7 @@ from blinkchamber.own_chart.cluster import KindCluster
 from blinkchamber.own_chart.planning import InstallPlan, Progress
 from chaosblink.cli.options import EXIT_BAD_INPUT
 from chaosblink.components.other_servers import SERVERS_KEY
-from chaosblink.experiments import experiment, file_choice, resolver, single_points
+from chaosblink.experiments import file_choice, resolver, selection, single_points
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import platform_file
@@ -36,8 +36,8 @@ MAX_START_ATTEMPTS = 3
 
 def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None:
     """Raise PlatformError for a choice of experiments that no installation of this chart can satisfy."""
-    experiment.check_vars_have_experiment(options)
-    experiment.requested_storm_s(options)
+    selection.check_vars_have_experiment(options)
+    selection.requested_storm_s(options)
     if options.everything and options.experiments:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
     products = {container.kind for container in plan.release.servers}

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber.runs import suite_results
-from chaosblink.cli import conformance_command
+from chaosblink.cli import conformance_reading
 from chaosblink.conformance.charts import identity
 from chaosblink.publish.outputs import judge_and_report
 from chaosblink.recording.files import RUN
@@ -31,10 +31,10 @@ SETTLES_WITHIN_S = 45.0
 
 def apply_conformance_rules(name: str, file: Path) -> ConformanceReport:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
-    readings = list(conformance_command.read_clusters(name, file))
+    readings = list(conformance_reading.read_clusters(name, file))
 
     def holds() -> bool:
-        readings.extend(conformance_command.read_clusters(name, file))
+        readings.extend(conformance_reading.read_clusters(name, file))
         return readings[-1].status not in (FAIL, UNKNOWN)
 
     if readings[-1].status in (FAIL, UNKNOWN):

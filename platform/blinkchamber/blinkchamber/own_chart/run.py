@@ -45,7 +45,7 @@ def install_and_test(
     request: InstallRequest, options: Options, earlier: EarlierRuns, keep: bool, progress: Progress, existing: str = ""
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
-    options = options.settled()  # chooses a seed, if there is none
+    options = options.with_seed_and_known_failures()  # chooses a seed, if there is none
     check_options(options, earlier)
     if options.find_load:
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")

@@ -19,7 +19,7 @@ import click
 
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.lifecycle.platform_life import running_platform
-from chaosblink.experiments import experiment, resolver
+from chaosblink.experiments import experiment_file, resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.history import STAGE_ELAPSED
@@ -112,7 +112,7 @@ def attempts_of_sweep(name: str, rng: random.Random) -> Attempts:
 
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
     """Return the experiments that a hunt can use for a store; PlatformError if there is none."""
-    every = [each for each in experiment.read_installed(progress) if each.hunt_at]
+    every = [each for each in experiment_file.read_installed(progress) if each.hunt_at]
     if not (of_store := [each for each in every if each.component == store]):
         stores = ", ".join(sorted({each.component for each in every}))
         raise PlatformError(f"there is no staged experiment for {store!r}: choose one of {stores}")
@@ -131,7 +131,7 @@ def hunt(
 ) -> int:
     """Hunt until no further round fits into the budget; return 1 if anything was found, else 0."""
     deadline = time.monotonic() + budget_s
-    options = Options(seed=seed).settled()  # chooses a seed, if there is none
+    options = Options(seed=seed).with_seed_and_known_failures()  # chooses a seed, if there is none
     experiments = staged_experiments(store, progress)
     rng = random.Random(options.seed)
     if cluster_life.selected_cluster(name):
@@ -192,7 +192,7 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     variables = (f"stage={attempt.stage}", f"delay={attempt.delay_s:g}")
     options = Options((attempt.experiment,), only_round=1, seed=seed, variables=variables)
     with open_session(
-        target, [experiment.find(attempt.experiment, variables)], options, lambda _: None, folder
+        target, [experiment_file.find(attempt.experiment, variables)], options, lambda _: None, folder
     ) as session:
         verdicts = session.recording(attempt.experiment).verdicts
     recorded = read_run(folder).experiments[0].rounds[0]

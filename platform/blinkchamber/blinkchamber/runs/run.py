@@ -46,7 +46,7 @@ def run(
     compare with. `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands
     whose latest results join the report.
     """
-    options = options.settled()  # chooses a seed, if there is none
+    options = options.with_seed_and_known_failures()  # chooses a seed, if there is none
     earlier = earlier or EarlierRuns()
     check_options(options, earlier)
     if include and options.find_load:
@@ -101,7 +101,7 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
 def _command(chosen: list[Experiment], options: Options) -> list[str]:
     """Return the command for the same run in a pod, whose image has only the shipped experiments."""
     # An experiment's `argument` differs from its name if the user has given the path of a file.
-    if absent := [each.argument for each in chosen if each.argument != each.name]:
+    if absent := [each.command_line_name for each in chosen if each.command_line_name != each.name]:
         raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
     named = tuple(each.name for each in chosen) if options.experiments else ()
     return ["run", *replace(options, experiments=named).arguments(), *(["--verbose"] if is_verbose() else [])]

@@ -1,0 +1,209 @@
+"""Finds a Chaos Toolkit file, in `experiments/` or anywhere else, checks it, and makes an `Experiment` of it.
+
+In such a file, a step's `provider` says which function or command the step runs, and its `victim` selects the servers,
+as in `COMPONENT/primary`. Our own settings are in the file's `extensions`. These may name a *shared method*, which is a
+template for the steps.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from chaoslib.experiment import ensure_experiment_is_valid
+
+from chaosblink import actions, components, faults
+from chaosblink.clients.workload import deadlines_of_optional_paths
+from chaosblink.experiments import experiment_parts, methods
+from chaosblink.experiments.experiment import DEFAULT_ROUNDS, Experiment, installed_files
+from chaosblink.experiments.experiment_environment import move_secrets_to_environment
+from chaosblink.experiments.methods import FileSettings
+from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
+from chaosblink.experiments.variables import with_variables
+from chaosblink.faults.effect import int_argument
+from chaosblink.injection.staged import REVERT, StagedPlan
+from chaosblink.judgement import experiment_selection
+from chaosblink.platforms import PlatformError
+from chaosblink.system import scalars, text_files, yaml_files
+from chaosblink.system.locations import EXPERIMENTS_FOLDER, ROOT
+from chaosblink.system.schemas import did_you_mean
+
+STORM_MODULE = "chaosblink.runs.storm"
+"""The module of the step that injects a storm: waves of random faults."""
+_BLINKCHAMBER_ACTIONS = re.compile(
+    "clock_jump|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|replace_ca|scale|token_revoke|upgrade"
+)
+"""The actions that BlinkChamber's plug-in adds. The manual lists them, so users of the engine alone try them too."""
+
+
+def find(
+    name_or_path: str,
+    variables: tuple[str, ...] = (),
+    var_files: tuple[str, ...] = (),
+    platform_settings: FileSettings | None = None,
+) -> Experiment:
+    """Return the experiment with this name or file; PlatformError if it cannot be run."""
+    files = installed_files()
+    path = Path(name_or_path)
+    candidates = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS_FOLDER / path]
+    file = next((each.absolute() for each in candidates if each.is_file()), None)
+    if file is None:
+        hint = did_you_mean(path.stem, files) or "; `chaosblink run --list` lists all"
+        if "://" in name_or_path:
+            hint = ": download it and name the file"
+        raise PlatformError(f"no experiment {name_or_path!r}{hint}")
+    text_files.check_path_encoding(file.name)
+    experiment = read(file, variables, var_files, platform_settings)
+    if experiment.why_broken:
+        raise PlatformError(experiment.why_broken)
+    _check_actions(experiment)
+    try:
+        ensure_experiment_is_valid(experiment.content)
+    except Exception as error:  # from the toolkit, its modules or its store of secrets
+        raise PlatformError(f"{file} cannot be run: {' '.join(str(error).split()) or type(error).__name__}") from None
+    return experiment
+
+
+def _check_actions(experiment: Experiment) -> None:
+    """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
+    for provider in (step["provider"] for step in experiment_parts.method_steps(experiment.file, experiment.content)):
+        name = str(provider.get("func"))
+        if provider.get("module") == actions.__name__ and not hasattr(actions, name):
+            installed = vars(actions)["__all__"]
+            hint = did_you_mean(name, installed) or f"; there are {', '.join(installed)}"
+            if _BLINKCHAMBER_ACTIONS.fullmatch(name):
+                hint = f", because it is for BlinkChamber only; use one of {', '.join(installed)}"
+            raise PlatformError(f"{experiment.file} cannot be run: there is no action {name!r}{hint}")
+
+
+def read_installed(warn: Callable[[str], None]) -> list[Experiment]:
+    """Return every experiment in `experiments/`; `warn` gets a line about each broken one."""
+    experiments = [read(file) for file in installed_files().values()]
+    for each in experiments:
+        if each.why_broken:
+            warn(each.why_broken)
+    return experiments
+
+
+@cache
+def read(
+    file: Path,
+    variables: tuple[str, ...] = (),
+    var_files: tuple[str, ...] = (),
+    platform_settings: FileSettings | None = None,
+) -> Experiment:
+    """Return the experiment of a file. If it cannot be used, its `why_broken` says why.
+
+    `platform_settings` completes a shared method; by default it is that of the installed platform.
+    """
+    try:
+        content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
+        # YAML values still have their original text here. The meaning of an empty one is None.
+        if not isinstance(content, dict) or not content:
+            what = "is not a mapping of keys" if scalars.with_yaml_meanings(content) else "is empty"
+            raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
+        content = {key: value for key, value in content.items() if scalars.with_yaml_meanings(value) is not None}
+        experiment_parts.rename_old_controls(content)
+        content = _with_method_steps(file, content, platform_settings)
+        return from_content(file, with_variables(content, variables, var_files))
+    except PlatformError as error:
+        return Experiment(file.stem, file, {}, why_broken=str(error))
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        wrong = f"{error} is missing" if isinstance(error, KeyError) else error
+        why = f"{file} is not an experiment ({wrong}): run `chaos validate {file}` for details"
+        return Experiment(file.stem, file, {}, why_broken=why)
+
+
+def _with_method_steps(file: Path, content: dict[str, Any], platform_settings: FileSettings | None) -> dict[str, Any]:
+    try:
+        return methods.with_all_steps(content, platform_settings)
+    except PlatformError as error:
+        raise PlatformError(f"{file}: {error}") from None
+
+
+def from_content(file: Path, content: dict[str, Any]) -> Experiment:
+    """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
+    tags = tuple(map(str, content.get("tags", ())))
+    our_actions = _our_actions(file, content)
+    content = move_secrets_to_environment(content, file)
+    victims, configuration = experiment_parts.checked_victims_and_configuration(file, content, our_actions)
+    content = experiment_parts.with_corrected_title(content, our_actions, configuration)
+    component = _component_under_fault(file, tags, victims)
+    stagings = [
+        experiment_parts.checked_staging(file, each["arguments"], configuration)
+        for each in our_actions
+        if each["func"] == "staged"
+    ]
+    extensions = experiment_selection.chaosblink_extension(content)
+    also_used = _also_used(file, extensions)
+    if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
+        raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
+    providers = [step["provider"] for step in experiment_parts.method_steps(file, content)]
+    storm_lengths = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM_MODULE]
+    in_set = re.search(r"@(\d+)", victims[0]) if victims else None
+    return Experiment(
+        file.stem,
+        file,
+        content,
+        title=str(content["title"]),
+        tags=tags,
+        component=component,
+        faults=_injected_faults(our_actions, stagings),
+        set_number=int(in_set[1]) if in_set else 0,
+        round_s=experiment_parts.number_setting(file, extensions, "round_takes_s", scalars.parse_whole_duration, 0),
+        rounds=experiment_parts.number_setting(
+            file, extensions, "rounds", scalars.parse_whole_number, DEFAULT_ROUNDS, least=1
+        ),
+        kind_cores=experiment_parts.number_setting(file, extensions, "kind_cores", scalars.parse_whole_number, 0),
+        local_because=str(extensions.get("local_because", "")),
+        also_used=also_used,
+        storm_s=int_argument(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_STORM_S) if storm_lengths else 0,
+        redis_wait=redis_wait,
+        staging=next(iter(stagings), None),
+        hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
+    )
+
+
+def _our_actions(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the providers of the steps that inject one of our faults; PlatformError if no step can inject any."""
+    providers = [step["provider"] for step in experiment_parts.method_steps(file, content) if step["type"] == "action"]
+    ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
+    if not ours and not any(map(experiment_parts.may_inject, providers)):
+        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
+        alone = f"to run it without load and verdicts: `chaos run {file}`"
+        raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
+    return ours
+
+
+def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[StagedPlan]) -> frozenset[str]:
+    """Return the faults that these actions inject, which their functions' names tell."""
+    names: set[str] = set()
+    for action in our_actions:
+        names.update(action["func"].replace("_", "-").split("-then-"))  # `lag_then_kill` injects two
+    names.discard("staged")  # this action takes its faults as arguments
+    names |= {fault for staging in stagings for fault in (staging.fault, staging.then) if fault != REVERT}
+    # Any other action begins with its fault's name, as `pause_briefly` does.
+    return frozenset(name if name in faults.names() else name.partition("-")[0] for name in names)
+
+
+def _also_used(file: Path, extensions: dict[str, Any]) -> tuple[str, ...]:
+    """Return the further client paths that an experiment asks for; PlatformError for an unknown one."""
+    paths = tuple(map(str, extensions.get("also_used", ())))
+    if unknown := [path for path in paths if path not in deadlines_of_optional_paths()]:
+        raise PlatformError(
+            f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(deadlines_of_optional_paths())}"
+        )
+    return paths
+
+
+def _component_under_fault(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
+    """Return the component under fault: the first that a tag names, or else a victim."""
+    words = [*tags, *(victim.partition("/")[0] for victim in victims)]
+    component = next((name for name in words if name in components.SERVER_CLASSES), "")
+    if not component:
+        wanted = f"of which the first is the component under fault: {', '.join(components.SERVER_CLASSES)}"
+        raise PlatformError(f"{file} has no `tags`, {wanted}")
+    return component

@@ -1,0 +1,276 @@
+"""Makes the promises that judge the experiments on a user's platform file. A promise is a limit that a run checks.
+
+They come from the engine's templates. In a template, `applies_to` and `needs` say which experiments it judges, and
+`for_each` repeats it for each store or *path*, which is an HTTP request to the user's application. Each `$word` in it
+is filled in from the experiment. The name of a bound, such as the accepted outage `back_within`, is filled in from the
+file's settings.
+
+Of a *managed* service we see only one endpoint. A *storm* is an experiment with random faults in all stores.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from string import Template
+from typing import Any
+
+from chaosblink.clients import stores
+from chaosblink.clients.paths import LOGIN_PATH
+from chaosblink.components import store_served_by
+from chaosblink.components.other_servers import SERVERS_KEY
+from chaosblink.experiments import experiment_parts, method_files
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments.for_platform import STORM
+from chaosblink.history import READ_BACK_KEY, USER_LOCUSTFILE_PATH, USER_PATH_PREFIX, user_path_name
+from chaosblink.judgement import experiment_selection, promise_entries
+from chaosblink.judgement.checkers import checker_names_of_kind, get_checker
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.finding import Kind
+from chaosblink.judgement.promises import Promise
+from chaosblink.platforms.file.method_settings import BOUNDS, FileSettings
+from chaosblink.system import plugins, scalars
+
+WHY_UNCHECKED_IF_MANAGED = "an endpoint shows only the server that leads"
+"""Why a managed service, of which we see one endpoint, leaves promises not run."""
+UNCHECKED_IF_MANAGED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
+ENDPOINT_SENTENCES = {
+    "nothing-acknowledged-is-lost": (
+        "No acknowledged write is lost or duplicated behind the endpoint, and no refused write is stored"
+    ),
+    "fault-bites": "There is proof that the failover had an effect",
+    "fault-is-gone": "The run leaves nothing on the service",
+}
+"""Narrower sentences for promises that one endpoint can show only in part."""
+FOLLOWERS_SENTENCE = "The other servers have every write that the leader has"
+READING_HTTP_METHODS = ("GET", "HEAD", "OPTIONS")
+REPEATED_OUTAGES = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
+"""The faults and tags with which a single step interrupts service several times."""
+
+
+def promises_for(
+    experiments: Iterable[Experiment], file_settings: FileSettings, server_counts: Mapping[str, int]
+) -> list[Promise]:
+    """Return the promises of these experiments; `server_counts` is the number of each store's servers."""
+    makers = [_PromiseMaker(each, file_settings, server_counts) for each in experiments]
+    by_id: dict[str, Promise] = {}
+    for template in promise_entries.builtin_entries():
+        for maker in (each for each in makers if each.is_judged_by(template)):
+            for promise in maker.promises(template):
+                # Experiments share a promise, unless the file gives one of them a bound of its own.
+                shared = by_id.get(promise.id)
+                if shared is not None and shared.bound != promise.bound:
+                    promise = replace(promise, id=f"{promise.id}-in-{maker.name}")
+                by_id.setdefault(promise.id, promise).experiments.append(maker.name)
+    return list(by_id.values())
+
+
+class _PromiseMaker:
+    """Selects the promise templates that judge one experiment, and fills in their placeholders and bounds."""
+
+    def __init__(self, experiment: Experiment, file_settings: FileSettings, server_counts: Mapping[str, int]) -> None:
+        self.name = experiment.name
+        self._experiment = experiment
+        self._file_settings = file_settings
+        self._server_counts = server_counts
+        self._faulted_store = store_served_by(experiment.component)
+        """The store that is the component under fault, or is behind it."""
+        self._affected = [experiment.component]
+        """The components whose bounds apply: the one under fault, or all that a storm or a lost server may affect."""
+        if experiment.storm_s:
+            self._affected = [tag for tag in experiment.tags if tag in file_settings.components]
+        if experiment.component == SERVERS_KEY:
+            self._affected = file_settings.components or self._affected
+        self._labels = (
+            _labels_of_users_experiment(experiment)
+            if experiment.has_file
+            else experiment_selection.Labels(experiment.tags, experiment.method)
+        )
+        self._store_classes = {
+            name: store for name in file_settings.components if (store := stores.store_class_of(name))
+        }
+        self._lossless_stores = [name for name in self._store_classes if not self._tolerated_loss_s(name)]
+        """The stores that must lose no acknowledged write."""
+
+    def is_judged_by(self, template: dict[str, Any]) -> bool:
+        """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
+        actual = self._values_for_needs()
+        for key, wanted in template.get("needs", {}).items():
+            # A template asks either for a value, such as a store's name, or only whether there is one.
+            if not (actual[key] == wanted or bool(actual[key]) is wanted):
+                return False
+        applies_to = template["applies_to"]
+        return applies_to == experiment_selection.EVERY or bool(
+            experiment_selection.matching_experiments(applies_to, {self.name: self._labels})
+        )
+
+    def _values_for_needs(self) -> dict[str, str | bool]:
+        """Return the value of each key that a template's `needs` may ask for."""
+        store = self._store_classes.get(self._faulted_store)
+        hit = (
+            [self._store_classes[name] for name in self._affected if name in self._store_classes]
+            if self._experiment.storm_s
+            else [store]
+        )
+        with_stock_clients = {name for name, each in self._store_classes.items() if each.stock_clients}
+        with_stock_clients -= self._file_settings.without_libraries
+        return {
+            "store": self._faulted_store if store else "",
+            # The platform file has an entry for the component under fault:
+            "described": self._experiment.component in self._file_settings.components,
+            "other_stores": any(name != self._faulted_store for name in self._store_classes),
+            "safe_stores": bool(self._lossless_stores),
+            "may_lose": bool(store and self._tolerated_loss_s(self._faulted_store)),
+            "names_servers": all(each and each.names_servers for each in hit),  # an answer shows which server sent it
+            "all_write": bool(store and store.server.all_write),
+            "applications": self._faulted_store in with_stock_clients,
+            "stock_clients": bool(with_stock_clients),
+            "logins": plugins.load("paths", LOGIN_PATH).component in self._file_settings.components,
+        }
+
+    def promises(self, template: dict[str, Any]) -> Iterator[Promise]:
+        """Yield the promises of a template: one, or one for each store or path that its `for_each` selects."""
+        if not template.get("for_each"):
+            promise = self._fill_in(template, self._placeholders(), self._bounds_s())
+            pieces = _split_for_managed_service(promise) if self._file_settings.managed else [promise]
+            yield from map(self._with_uncovered_clients, pieces)
+        elif template["for_each"] in ("store", "lossy_store", "other_store"):
+            yield from map(self._with_uncovered_clients, self._for_each_store(template))
+        else:
+            yield from self._for_each_path(template)
+
+    def _for_each_path(self, template: dict[str, Any]) -> Iterator[Promise]:
+        """Yield a promise for each path of the user's application, with that path's own bounds."""
+        for name, request in self._file_settings.paths.items():
+            # `for_each: path` selects every path. The other values select those whose writes we read back, by
+            # whether some of these may be lost.
+            selector = next((key for key in ("may_lose", READ_BACK_KEY) if key in request), "")
+            if template["for_each"] in ("path", selector):
+                bounds = {
+                    key: scalars.parse_whole_duration(request[key])
+                    for key in ("back_within", "may_lose")
+                    if key in request
+                }
+                placeholders = self._placeholders(
+                    name=name, path=user_path_name(name, request), application=USER_PATH_PREFIX + name
+                )
+                yield self._fill_in(template, placeholders, self._bounds_s() | bounds)
+        if self._file_settings.has_locustfile and template["for_each"] == "path":
+            yield self._fill_in(
+                template, self._placeholders(name="locustfile", path=USER_LOCUSTFILE_PATH), self._bounds_s()
+            )
+
+    def _with_uncovered_clients(self, promise: Promise) -> Promise:
+        """Add to a promise about lost writes which clients it does not cover."""
+        uncovered = []
+        for name, request in self._file_settings.paths.items():
+            writes = str(request.get("method", "GET")).upper() not in READING_HTTP_METHODS
+            if writes and READ_BACK_KEY not in request:
+                uncovered.append(f"the path {name}")
+        if self._file_settings.has_locustfile:
+            uncovered.append("the locustfile")
+        for store in self._store_classes.values():
+            if not store.finds_stock_writes:
+                uncovered += store.stock_clients
+        if promise.checker not in checker_names_of_kind(Kind.LOSS) or not uncovered:
+            return promise
+        scope = f"; this covers the suite's own writers, but not {join_names(uncovered)}"
+        return replace(promise, sentence=promise.sentence + scope, case_name=promise.case_name or promise.sentence)
+
+    def _for_each_store(self, template: dict[str, Any]) -> Iterator[Promise]:
+        """Yield a promise for each store that the template selects, with that store's own bounds."""
+        for name, store in self._store_classes.items():
+            settings = self._file_settings.settings(name, self.name)
+            is_selected = {"store": True, "lossy_store": settings.may_lose, "other_store": name != self._faulted_store}
+            if is_selected[template["for_each"]]:
+                placeholders = self._placeholders(name=name, path=f"{name}-1" if store.server.has_sets else name)
+                yield self._fill_in(template, placeholders, {key: getattr(settings, key) for key in BOUNDS})
+
+    def _fill_in(self, template: dict[str, Any], placeholders: dict[str, Any], bounds: dict[str, int]) -> Promise:
+        """Return the promise of a template. `bounds` are in seconds, and a promise has milliseconds."""
+        fields = {key: value for key, value in template.items() if key not in promise_entries.BUILTIN_ONLY_KEYS}
+        fields = {"source": "the platform file", **_substituted(fields, placeholders), "experiments": []}
+        if fields["bound"] in BOUNDS:
+            fields["bound"] = 1000 * bounds[fields["bound"]]
+        return Promise(**fields)
+
+    def _tolerated_loss_s(self, store: str) -> int:
+        """Return the seconds of writes that a store may lose. An experiment's own limit applies only if it is hit."""
+        is_hit = self._faulted_store in (store, SERVERS_KEY) or self._experiment.storm_s
+        return self._file_settings.settings(store, self.name if is_hit else "").may_lose
+
+    def _bounds_s(self) -> dict[str, int]:
+        """Return the bounds in seconds. In a storm, the slowest store decides."""
+        settings = [self._file_settings.settings(name, self.name) for name in self._affected]
+        longest = {key: max(getattr(each, key) for each in settings) for key in BOUNDS}
+        return longest | {"may_lose": self._tolerated_loss_s(self._faulted_store)}
+
+    def _placeholders(self, **more: str) -> dict[str, Any]:
+        """Return the value of each `$word` in a template."""
+        experiment = self._experiment
+        is_default = DEFAULT_TAG in self._labels.tags
+        we_undo_it = method_files.HELD_TAG in self._labels.tags  # otherwise the fault ends by itself
+        event = (
+            "the fault"
+            if experiment.has_file
+            else experiment_selection.chaosblink_extension(experiment.content)["event"]
+        )
+        fault_name = experiment.name.removeprefix(f"{experiment.component}-")
+        return more | {
+            "component": STORM if experiment.storm_s else experiment.component,
+            "store": self._faulted_store,
+            "event": event,
+            "it_happens": "the fault hits" if experiment.has_file else event,
+            "origin": "we undo the fault" if we_undo_it else event,
+            "suffix": "" if is_default else f"-after-{fault_name}",  # of the promise's id
+            "since": "heal" if we_undo_it else "t0",  # a recovery counts from the undo, or from the hit
+            "side": "before"
+            if is_default and not self._file_settings.managed
+            else "around",  # where writes may be lost
+            "safe_stores": ",".join(self._lossless_stores),
+            "copies": dict(self._server_counts),
+        }
+
+
+def _labels_of_users_experiment(experiment: Experiment) -> experiment_selection.Labels:
+    """Return the labels by which promises select a user's own experiment. Most of its own tags are ignored."""
+    tags = (experiment.component, "own-file")
+    if experiment.storm_s:
+        return experiment_selection.Labels((*tags, STORM))
+    actions = [step["provider"] for step in experiment.content.get("method", ()) if step.get("type") == "action"]
+    fault_count = sum(map(_injects_a_fault, actions))
+    has_several_outages = fault_count > 1 or REPEATED_OUTAGES & {*experiment.faults, *experiment.tags}
+    return experiment_selection.Labels((*tags, "several-faults") if has_several_outages else tags)
+
+
+def _injects_a_fault(provider: dict[str, Any]) -> bool:
+    if provider.get("module") == "chaosblink.actions":
+        return bool(provider["func"] != "revert")
+    return experiment_parts.may_inject(provider)
+
+
+def _split_for_managed_service(promise: Promise) -> Iterator[Promise]:
+    """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
+    unchecked = replace(promise, checker="not_run", arguments={"why": WHY_UNCHECKED_IF_MANAGED})
+    if get_checker(promise.checker).needs_servers:
+        yield unchecked
+    elif promise.id in ENDPOINT_SENTENCES:
+        yield replace(promise, sentence=ENDPOINT_SENTENCES[promise.id], case_name=None)
+    else:
+        yield promise
+    if promise.checker in checker_names_of_kind(Kind.LOSS) and promise.arguments.get("stores") == "under-fault":
+        yield replace(
+            unchecked, id="followers-lose-nothing", sentence=FOLLOWERS_SENTENCE, case_name=None, bound=0, unit="writes"
+        )
+
+
+def _substituted(value: Any, placeholders: dict[str, Any]) -> Any:
+    """Replace each `$word` in a value. A text that is only one word takes that word's type."""
+    if isinstance(value, dict):
+        return {key: _substituted(each, placeholders) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_substituted(each, placeholders) for each in value]
+    if not isinstance(value, str):
+        return value
+    is_single_word = value.startswith("$") and value[1:] in placeholders
+    return placeholders[value[1:]] if is_single_word else Template(value).substitute(placeholders)

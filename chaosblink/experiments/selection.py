@@ -1,0 +1,85 @@
+"""Selects a run's experiments by its options, and lists the installed ones, which are in `experiments/`.
+
+`choose_installed` serves runs without a platform file. `file_choice` uses the other functions for runs with one. A
+*storm* is the experiment that injects waves of random faults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from copy import deepcopy
+from dataclasses import replace
+
+from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments.experiment_file import find, read_installed
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
+from chaosblink.experiments.unused_variables import check_used
+from chaosblink.faults.effect import int_argument
+from chaosblink.judgement import promises
+from chaosblink.platforms import PlatformError
+from chaosblink.system.terminal import align_columns
+
+
+def choose_installed(options: Options, warn: Callable[[str], None]) -> list[Experiment]:
+    """Return the experiments of a run: those that are named, else all, else those with the tag `default`.
+
+    A broken file that has promises stays in the run, so that those promises cannot pass untested.
+    """
+    check_vars_have_experiment(options)
+    if seconds := requested_storm_s(options):
+        return [with_storm_length(find("storm"), seconds)]
+    if not options.experiments:
+        promised = {name for promise in promises.load() for name in promise.experiments}
+
+        def is_wanted(each: Experiment) -> bool:
+            if each.why_broken:
+                return each.name in promised
+            return options.everything or DEFAULT_TAG in each.tags
+
+        return list(filter(is_wanted, read_installed(warn)))
+    experiments = find_named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
+    check_used(options.variables, [each.file for each in experiments], warn, options.var_files)
+    return experiments
+
+
+def check_vars_have_experiment(options: Options) -> None:
+    """Raise PlatformError if the options set values but name no experiment."""
+    if (options.variables or options.var_files) and not options.experiments:
+        raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
+
+
+def requested_storm_s(options: Options) -> int:
+    """Return the seconds of the storm that was asked for, 0 without one; PlatformError for contradicting options."""
+    if options.storm is not None and (options.experiments or options.everything):
+        raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
+    return 0 if options.storm is None else int_argument("--storm", options.storm, WAVE_S, LONGEST_STORM_S)
+
+
+def find_named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:
+    """Return each experiment that the options name, once."""
+    if options.everything:
+        raise PlatformError("--all runs every experiment: leave out either --all or the names")
+    by_file = {each.file: each for each in map(lookup, options.experiments)}
+    names = [each.name for each in by_file.values()]
+    if twice := {name for name in names if names.count(name) > 1}:
+        raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")
+    return list(by_file.values())
+
+
+def with_storm_length(storm: Experiment, seconds: int) -> Experiment:
+    """Return a storm with another length."""
+    content = deepcopy(storm.content)
+    content["method"][0]["provider"]["arguments"]["seconds"] = seconds
+    scaled_round_s = storm.round_s * seconds // storm.storm_s
+    return replace(storm, content=content, storm_s=seconds, round_s=scaled_round_s)
+
+
+def table(warn: Callable[[str], None], experiments: list[Experiment] | None = None) -> str:
+    """Return a table of these experiments, by default of all that are installed."""
+    rows = [("experiment", "default", "a round", "tags", "title")]
+    for each in read_installed(warn) if experiments is None else experiments:
+        if not each.why_broken:
+            tags = ", ".join(tag for tag in each.tags if tag != DEFAULT_TAG)
+            rows.append((each.name, "yes" if DEFAULT_TAG in each.tags else "", f"{each.round_s} s", tags, each.title))
+    return "\n".join(align_columns(rows))

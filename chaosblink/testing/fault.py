@@ -1,0 +1,70 @@
+"""Defines what a test gets from `with chaos.during(...)`: a fault that lasts until the end of the block.
+
+The fault is injected by a `chaosblink run` in another process. We talk to it through files in its command's folder.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from . import command, steps
+from .result import Result
+
+__tracebackhide__ = True
+_ROUND, _UNSERVED, RELEASED = "round", "unserved.json", "released"
+"""The files through which a block talks to its run; the other side is the engine's runs/for_pytest.py."""
+
+
+def fault_events(run: command.EngineRun, event: str) -> list[dict[str, Any]]:
+    """Return the events of the round in progress in which its fault took effect (`bitten`) or ended (`reverted`)."""
+    try:
+        timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
+    except FileNotFoundError:
+        return []
+    complete_lines = timeline.split(b"\n")[:-1]  # the run may be writing the last one
+    events = [json.loads(line) for line in complete_lines if b'"fault"' in line]
+    return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == event]
+
+
+class FaultBase:
+    """What plain and async tests know of a fault. `results` gets the round's result once the block has ended."""
+
+    def __init__(self, run: command.EngineRun, victims: list[str], results: list[Result]) -> None:
+        self._run = run
+        self._results = results
+        self.victims = victims
+        """The servers that it has hit."""
+
+    def _await_service(self) -> steps.Waiter:
+        """Yield whenever we must wait, so that plain and async tests can share this code."""
+        answer = self._run.folder / _UNSERVED
+        yield from self._run.wait_in_steps(answer.exists)
+        if not answer.exists():
+            raise AssertionError("the round ended before the clients were served")
+        if unserved := json.loads(answer.read_bytes()):
+            raise AssertionError(f"service did not return during the fault: {'; '.join(unserved)}")
+
+    @property
+    def result(self) -> Result:
+        """What the round measured."""
+        if not self._results:
+            raise AssertionError("the round is not over: read fault.result after the `with` block")
+        return self._results[0]
+
+
+class Fault(FaultBase):
+    """A fault that lasts at least until the end of its `with` block."""
+
+    def wait_until_served(self) -> None:
+        """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
+        steps.drive(self._await_service())
+
+
+class AsyncFault(FaultBase):
+    """A fault that lasts at least until the end of its `async with` block."""
+
+    async def wait_until_served(self) -> None:
+        """Wait as `Fault.wait_until_served` does, while the event loop keeps running."""
+        await steps.drive_async(self._await_service())
