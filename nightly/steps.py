@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber import creator
-from blinkchamber.local.target import platform_state_folder
+from blinkchamber.local.state_folder import platform_state_folder
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome_rules import EXIT_NOT_POSSIBLE
 from chaosblink.recording.files import RUN

@@ -149,7 +149,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """
     if not _uses_platform(item):
         return (yield)
-    from blinkchamber.conformance import job  # the engine's tests run without the plug-in
+    from blinkchamber.conformance import locks
 
     with _refusals(), ExitStack() as held:
         target = _opened(item.config)
@@ -157,13 +157,13 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
             from chaosblink.testing import command
 
             held.enter_context(command.session_lock(item.config.stash[SESSION_FOLDER], alone=False))
-            held.enter_context(job.hold_shared(target))
+            held.enter_context(locks.hold_shared(target))
         if _INHERITED_LOCK in item.stash:
             held.push(item.stash[_INHERITED_LOCK])
         elif _why_not_here(item, target):
             return (yield)
         else:
-            held.enter_context(job.hold_for_one_test(target, alone=_disturbs(item)))
+            held.enter_context(locks.hold_for_one_test(target, alone=_disturbs(item)))
         result = yield
         if successor := item.stash.get(_NEXT_HOLDER, None):  # or else a long test of another worker could slip in
             successor.stash[_INHERITED_LOCK] = held.pop_all()
@@ -205,11 +205,11 @@ def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
 
     In a session with kills, each test holds it only while it runs.
     """
-    from blinkchamber.conformance import job
+    from blinkchamber.conformance import locks
 
     with _refusals():
         target = _opened(request.config)
-        with nullcontext() if request.config.stash[WITH_KILLS] else job.hold_shared(target):
+        with nullcontext() if request.config.stash[WITH_KILLS] else locks.hold_shared(target):
             yield target
 
 

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-from blinkchamber.local.bring_up import down
-from blinkchamber.local.target import platform_state_folder
+from blinkchamber.local.state_folder import platform_state_folder
+from blinkchamber.local.tear_down import down
 from chaosblink.judgement import verdicts
 from chaosblink.recording.files import VERDICTS
 from chaosblink.recording.verdicts import StoredFact

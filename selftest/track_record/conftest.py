@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.local import bring_up
+from blinkchamber.local import bring_up, tear_down
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.system.interrupts import interrupts_ignored
@@ -63,7 +63,7 @@ def trial(request: pytest.FixtureRequest, tmp_path: Path, told: list[str]) -> It
         shutil.copytree(target.state / "logs", tmp_path / "logs")
     finally:
         with interrupts_ignored():
-            bring_up.down(target.name)
+            tear_down.down(target.name)
     told += made.told
 
 

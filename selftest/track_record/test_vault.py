@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST
-from blinkchamber.local.bring_up import set_up_vault
+from blinkchamber.local.start_order import set_up_vault
 from chaosblink.components import https
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding, ns_to_ms

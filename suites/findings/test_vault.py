@@ -15,8 +15,8 @@ import pytest
 
 from blinkchamber.components.vault import HOST, Vault
 from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
-from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.scratch import UNUSED_ADDRESS, ScratchVault, ScratchVaultFactory, scratch_vaults
+from blinkchamber.conformance.vault_roles import vault_as
 from blinkchamber.conformance.wire import wire
 from blinkchamber.local import preflight
 from chaosblink.components import https

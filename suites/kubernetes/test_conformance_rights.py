@@ -9,8 +9,8 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import cert_manager
-from blinkchamber.cluster.generated import CERTIFICATES, OPTIONAL_SERVERS, SECRETS_BY_NAMESPACE
 from blinkchamber.cluster.release_listing import DEFAULT_PORTS, RELEASE_SELECTOR
+from blinkchamber.cluster.secret_catalogue import CERTIFICATES, OPTIONAL_SERVERS, SECRETS_BY_NAMESPACE
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import component_parameters, does_not_apply, has_token
 from chaosblink.platforms import PlatformError, Target

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from blinkchamber.chart import chart_names
-from blinkchamber.conformance import cluster, exposure
-from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
+from blinkchamber.conformance import cluster, secret_search
+from blinkchamber.conformance.vault_roles import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
@@ -61,18 +61,19 @@ def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
 
 def test_no_secret_is_in_a_config_map(target: Target) -> None:
     """No ConfigMap contains a secret."""
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     maps = cluster.list_objects(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
     assert len(maps) > len(chart_names.PLATFORM_NAMESPACES)
-    found = {cluster.full_name(one): exposure.secrets_named_in(_text(one), secrets) for one in maps}
+    found = {cluster.full_name(one): secret_search.secrets_named_in(_text(one), secrets) for one in maps}
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 
 
 def test_no_secret_is_in_what_the_api_says_of_a_pod(target: Target) -> None:
     """No pod's specification or status contains a secret."""
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     found = {
-        cluster.full_name(pod): exposure.secrets_named_in(_text(pod), secrets) for pod in cluster.platform_pods(target)
+        cluster.full_name(pod): secret_search.secrets_named_in(_text(pod), secrets)
+        for pod in cluster.platform_pods(target)
     }
     assert found
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
@@ -96,7 +97,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 
     Include ended containers: the setup has seen all secrets, and the injector's init container identity's.
     """
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     read, found = 0, {}
     with cluster.api_client(target) as client:
         for pod in cluster.platform_pods(target):
@@ -104,7 +105,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
                 place = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/log"
                 answer = client.get(place, params={"container": box["name"]}).raise_for_status()
                 read += len(answer.content)
-                if leaked := exposure.secrets_named_in(answer.content, secrets):
+                if leaked := secret_search.secrets_named_in(answer.content, secrets):
                     found[f"{cluster.full_name(pod)} {box['name']}"] = leaked
     assert read > 0
     assert found == {}
@@ -112,7 +113,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
     """The Vault Agent Injector's environment contains no secret."""
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     pods = [
         pod
         for pod in cluster.running_server_pods(target)
@@ -123,7 +124,7 @@ def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None
         place = (pod["metadata"]["namespace"], pod["metadata"]["name"], "injector")
         environment = output_of(cluster.as_release(target).api, place, ["cat", "/proc/1/environ"])
         assert "AGENT_INJECT_VAULT_ADDR=" in environment
-        assert exposure.secrets_named_in(environment.encode(), secrets) == [], cluster.full_name(pod)
+        assert secret_search.secrets_named_in(environment.encode(), secrets) == [], cluster.full_name(pod)
 
 
 def logged_in(target: Target, role: str, account: str) -> tuple[int, dict[str, Any]]:

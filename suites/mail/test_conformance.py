@@ -15,13 +15,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from blinkchamber.clients.mail import (
-    CLIENT_HOST_NAME,
-    compose_mail,
-    id_checked_against_digest,
-    id_in_header,
-    mail_tls_context,
-)
+from blinkchamber.clients.mail import CLIENT_HOST_NAME, mail_tls_context
+from blinkchamber.clients.mail_format import compose_mail, id_checked_against_digest, id_in_header
 from blinkchamber.components.mail import HOST, IMAP, POP3, STARTTLS, SUBMISSION
 from blinkchamber.conformance.exposure import instances_or_skip
 from chaosblink.components import https

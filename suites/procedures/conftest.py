@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.conformance.kubectl import Kubectl
 from chaosblink.platforms import Target
 
 

@@ -6,8 +6,8 @@ import secrets
 
 import pytest
 
-from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.conformance.exposure import does_not_apply
+from blinkchamber.conformance.kubectl import Kubectl
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

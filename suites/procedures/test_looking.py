@@ -9,8 +9,8 @@ import pytest
 
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.conformance.exposure import does_not_apply
+from blinkchamber.conformance.kubectl import Kubectl
 from chaosblink.platforms import Target
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")

@@ -6,7 +6,7 @@ import secrets
 
 import pytest
 
-from blinkchamber.conformance.cluster import Kubectl, PodAddress, exec_arguments, with_variable_from_stdin
+from blinkchamber.conformance.kubectl import Kubectl, PodAddress, exec_arguments, with_variable_from_stdin
 from chaosblink.platforms import Target
 from suites.procedures.survey import roles_when_redundant
 

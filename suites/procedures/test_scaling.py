@@ -8,7 +8,7 @@ from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release import NAMESPACE, Release
 from blinkchamber.components.identity import Identity
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.conformance.kubectl import Kubectl
 from blinkchamber.helm import Helm
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target

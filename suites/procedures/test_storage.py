@@ -12,8 +12,8 @@ import pytest
 
 from blinkchamber.cluster.values import read_deployed, suite_image
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.conformance.exposure import does_not_apply
+from blinkchamber.conformance.kubectl import Kubectl
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

@@ -11,8 +11,8 @@ from functools import partial
 import pytest
 
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.cluster import Kubectl, PodAddress, exec_arguments, with_variable_from_stdin
 from blinkchamber.conformance.fresh_vault import fresh_vault, initialise
+from blinkchamber.conformance.kubectl import Kubectl, PodAddress, exec_arguments, with_variable_from_stdin
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

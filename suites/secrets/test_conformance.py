@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.components.identity import runs_real_zitadel
-from blinkchamber.conformance import exposure
+from blinkchamber.conformance import secret_search
 from blinkchamber.conformance.exposure import (
     component_parameters,
     does_not_apply,
@@ -17,7 +17,7 @@ from blinkchamber.conformance.exposure import (
     instances_or_skip,
     run_in_instance,
 )
-from blinkchamber.conformance.fresh_vault import vault_as
+from blinkchamber.conformance.vault_roles import vault_as
 from chaosblink.platforms import Target
 
 COMPONENTS = ("vault", "postgresql", "pgpool", "redis", "sentinel", "identity", "edge", "eventrelay")
@@ -43,10 +43,10 @@ def test_the_search_itself_finds_every_writing(target: Target) -> None:
 
     A broken search would pass all tests below.
     """
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     assert len(set(secrets.values())) >= 8, sorted(set(secrets.values()))
     for text, name in secrets.items():
-        assert name in exposure.secrets_named_in(b"HOME=/root\0X=" + text + b"\0", secrets), name
+        assert name in secret_search.secrets_named_in(b"HOME=/root\0X=" + text + b"\0", secrets), name
 
 
 @pytest.mark.parametrize("component", component_parameters(COMPONENTS))
@@ -55,11 +55,11 @@ def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> N
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     found = {}
     for instance in instances:
         for process, content in inspect_instance(target, instance).environments.items():
-            if names := exposure.secrets_named_in(content, secrets):
+            if names := secret_search.secrets_named_in(content, secrets):
                 found[f"{instance.name}, {process}"] = names
     assert found == {}
 
@@ -90,13 +90,13 @@ def test_no_secret_is_in_the_environment_of_what_a_health_check_starts(
             run_in_instance(target, instance, ["sh", "-c", f'PATH="{shims}:$PATH" sh -c "$FILES/health.sh"'])
     content = seen.read_bytes()
     assert b"PATH=" in content, "no program was started, so nothing was checked"
-    assert exposure.secrets_named_in(content, exposure.secret_forms(target)) == []
+    assert secret_search.secrets_named_in(content, secret_search.secret_forms(target)) == []
 
 
 @pytest.mark.only_on("local", "every process of the platform is in this machine's process list")
 def test_no_secret_is_in_the_process_list(target: Target) -> None:
     """No command line in the process list contains a secret."""
-    assert exposure.secrets_named_in(exposure.all_command_lines(), exposure.secret_forms(target)) == []
+    assert secret_search.secrets_named_in(secret_search.all_command_lines(), secret_search.secret_forms(target)) == []
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
@@ -105,10 +105,12 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     logs = {instance.name: target.log(instance).encode() for instance in instances}
     assert all(logs.values()), "an instance's log is empty, so it was probably not read"
-    assert {name: found for name, text in logs.items() if (found := exposure.secrets_named_in(text, secrets))} == {}
+    assert {
+        name: found for name, text in logs.items() if (found := secret_search.secrets_named_in(text, secrets))
+    } == {}
 
 
 def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> None:

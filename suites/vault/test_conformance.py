@@ -10,9 +10,10 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault, is_hashicorp
-from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance, secret_contents
-from blinkchamber.conformance.fresh_vault import vault_as
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
+from blinkchamber.conformance.secret_search import secret_contents
 from blinkchamber.conformance.tls_versions import can_speak, negotiated_version
+from blinkchamber.conformance.vault_roles import vault_as
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from blinkchamber.cli import doctor
+from blinkchamber.cli import doctor, doctor_check, doctor_local
 from chaosblink.cli.error_lines import known_error_line
 from chaosblink.system.limits import allowed_cores
 from chaosblink.system.locations import ROOT
@@ -44,9 +44,9 @@ def test_a_local_run_names_the_container(call):
 
 def test_the_doctor_names_the_system(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    monkeypatch.setattr(doctor, "_output_or_none", lambda *_: "it answers")
-    missing = doctor.missing_by_purpose(doctor.run_checks())
-    assert (missing[doctor.LOCAL], missing[doctor.KIND]) == (["Linux"], [])
+    monkeypatch.setattr(doctor_check, "output_or_none", lambda *_: "it answers")
+    missing = doctor.missing_by_purpose(doctor_local.run_checks())
+    assert (missing[doctor_check.LOCAL], missing[doctor_check.KIND]) == (["Linux"], [])
 
 
 def test_a_missing_system_call_is_foreseen_only_on_another_system(monkeypatch):

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
 from blinkchamber.lifecycle import platform_life
-from blinkchamber.local.target import refuse_while_held
+from blinkchamber.local.state_folder import refuse_while_held
 from chaosblink import actions, activities, controls
 from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal
@@ -132,7 +132,7 @@ def test_no_command_changes_a_platform_that_a_run_holds(
     monkeypatch.setenv("CHAOSBLINK_STATE", str(opened.state / "none"))  # never a platform of this machine
     for module in (platform_commands, run_commands):
         monkeypatch.setattr(module, "open_target", lambda _: opened)
-    monkeypatch.setattr(platform_commands, "_open_local_target", lambda *_: opened)
+    monkeypatch.setattr(platform_commands, "open_local_target", lambda *_: opened)
     monkeypatch.setattr(platform_commands, "changeable_state_folder", lambda _: opened.state)
     with opened.hold(), monkeypatch.context() as another_terminal:
         another_terminal.delenv(HOLDER_VARIABLE)
@@ -156,7 +156,7 @@ def test_a_run_leaves_its_platform_to_another_run_that_uses_it(
 ) -> None:
     removed: list[str] = []
     monkeypatch.setattr(platform_life, "platform_state_folder", lambda _: opened.state)
-    monkeypatch.setattr(platform_life.local, "down", removed.append)
+    monkeypatch.setattr(platform_life.tear_down, "down", removed.append)
     said: list[str] = []
     with opened.hold():
         platform_life._remove("x", said.append)

@@ -12,7 +12,8 @@ from types import SimpleNamespace
 import pytest
 
 from blinkchamber.local import reachability
-from blinkchamber.node_driver.nodes import NodeContainer, NodeRecord, Nodes, UplinkPartition
+from blinkchamber.node_driver.container_engine import NodeContainer
+from blinkchamber.node_driver.nodes import NodeRecord, Nodes, UplinkPartition
 from chaosblink.faults.effect import FaultError, snapshot_victim
 from chaosblink.injection import driver
 from chaosblink.injection.agent.cgroups import Cgroups

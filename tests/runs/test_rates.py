@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.chart import chart_values
+from blinkchamber.chart import chart_values, value_options
 from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.experiments.options import Options
@@ -96,7 +96,7 @@ def test_given_rates_win_over_the_usual_ones(tmp_path: Path) -> None:
     file.write_text("rates: {logins: 0.5, connections: 20, users: 3, pace: 1}")
     parts = platform_file.read(file)
     values = chart_values.with_chart_defaults(
-        chart_values.from_options((), ("rates.logins=0.5,rates.connections=20,rates.users=3,rates.pace=1",), ())
+        value_options.from_options((), ("rates.logins=0.5,rates.connections=20,rates.users=3,rates.pace=1",), ())
     )
     assert not parts
     for settings in (parts.content, values):
@@ -112,7 +112,7 @@ def test_impossible_rates_are_refused(tmp_path: Path, wrong: str) -> None:
     with pytest.raises(FileError, match=r"rates\."):
         platform_file.read(file)
     with pytest.raises(PlatformError, match=r"rates\."):
-        chart_values.from_options((file,), (), ())
+        value_options.from_options((file,), (), ())
 
 
 def test_the_rounds_use_the_rates_in_run_json(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ import zipfile
 
 import pytest
 
-from blinkchamber.local import preflight
+from blinkchamber.local import debian_packages, preflight
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.system.locations import ROOT
@@ -24,8 +24,9 @@ def program(tmp_path, monkeypatch):
     for name in ("bash", "cp", "cat", "dirname", "git", "grep", "id", "make", "mkdir", "mktemp", "rm", "tar"):
         (tmp_path / name).symlink_to(shutil.which(name))
     monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(debian_packages, "server_environment", lambda: {"PATH": str(tmp_path)})
     monkeypatch.setattr(preflight, "server_environment", lambda: {"PATH": str(tmp_path)})
-    monkeypatch.setattr(preflight, "pg_bin", lambda: "")
+    monkeypatch.setattr(debian_packages, "pg_bin", lambda: "")
 
     def add(name, script):
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")

@@ -43,18 +43,21 @@ def helm_path() -> str:
 
 
 def run(
-    *arguments: str | Path, values: Values | None = None, meanwhile: Callable[[], object] = lambda: None, path: str = ""
+    *arguments: str | Path,
+    values: Values | None = None,
+    meanwhile: Callable[[], object] = lambda: None,
+    other_helm: str = "",
 ) -> str:
     """Run a command of Helm and return its output; HelmError if it fails.
 
-    `meanwhile` is called every second. `path` names another Helm than `helm_path`.
+    `meanwhile` is called every second. `other_helm` is the path of a Helm to use in place of `helm_path()`.
     """
-    command = [path or helm_path(), *arguments, *([] if values is None else ["--values=-"])]
+    command = [other_helm or helm_path(), *arguments, *([] if values is None else ["--values=-"])]
     variables = {
         name: value for name, value in tool_environment().items() if not name.startswith(REDIRECTING_VARIABLE_PREFIXES)
     }
 
-    def let_it_end(helm: subprocess.Popen[str]) -> None:
+    def end_after_interrupt(helm: subprocess.Popen[str]) -> None:
         """After an interrupt, cancel Helm if that is safe, and wait until it has ended."""
         if arguments[0] in CANCELLABLE_COMMANDS:
             helm.terminate()
@@ -62,7 +65,7 @@ def run(
 
     stdin = json.dumps(values, ensure_ascii=False)
     # Helm gets its own session, so that Ctrl-C in the terminal cannot stop it in the middle of a rollback.
-    done = run_to_end(command, stdin, variables, meanwhile, let_it_end, own_session=True)
+    done = run_to_end(command, stdin, variables, meanwhile, end_after_interrupt, own_session=True)
     if done.returncode:
         raise HelmError(error_line(done.stderr) or f"helm ended with {done.returncode}")
     return done.stdout
@@ -84,7 +87,7 @@ def render(chart: Path, values: Values, name: str, namespace: str, check_schema:
 
 @dataclass(frozen=True, slots=True)
 class Helm:
-    """One release in one cluster. `within` is in seconds, and with `wait` a change ends when all its pods are ready."""
+    """One release in one cluster. With `wait`, a change ends when all its pods are ready."""
 
     context: str
     namespace: str
@@ -113,13 +116,13 @@ class Helm:
         """Return the values of the newest revision with the defaults of the chart that it was made from."""
         return self._get("values", "--all")
 
-    def install(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
+    def install(self, chart: Path | str, values: Values, within_s: int, *options: str, wait: bool = True) -> None:
         """Install a chart, which is a folder, or a name with the option `--repo`."""
-        self._run("install", self.name, chart, *_wait_options(within, wait), *options, values=values)
+        self._run("install", self.name, chart, *_wait_options(within_s, wait), *options, values=values)
 
-    def upgrade(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
+    def upgrade(self, chart: Path | str, values: Values, within_s: int, *options: str, wait: bool = True) -> None:
         """Upgrade to a chart with exactly these values."""
-        options = (*_wait_options(within, wait), "--reset-values", WHOLE_HISTORY, *options)
+        options = (*_wait_options(within_s, wait), "--reset-values", WHOLE_HISTORY, *options)
         self._run("upgrade", self.name, chart, *options, values=values)
 
     def planned(self, chart: Path, values: Values, *options: str) -> str:
@@ -127,17 +130,17 @@ class Helm:
         output = self._run("upgrade", self.name, chart, "--dry-run=client", "--output=json", *options, values=values)
         return str(json.loads(output)["manifest"])
 
-    def rollback(self, revision: int | None, within: int, wait: bool = True) -> None:
+    def rollback(self, revision: int | None, within_s: int, wait: bool = True) -> None:
         """Roll back to a revision, or with None to the previous one."""
-        self._run("rollback", self.name, str(revision or 0), *_wait_options(within, wait), WHOLE_HISTORY)
+        self._run("rollback", self.name, str(revision or 0), *_wait_options(within_s, wait), WHOLE_HISTORY)
 
-    def uninstall(self, within: int) -> None:
+    def uninstall(self, within_s: int) -> None:
         """Remove the release if it exists, and wait until its objects are gone."""
-        self._run("uninstall", self.name, "--ignore-not-found", *_wait_options(within, wait=True))
+        self._run("uninstall", self.name, "--ignore-not-found", *_wait_options(within_s, wait=True))
 
-    def test(self, within: int) -> None:
+    def test(self, within_s: int) -> None:
         """Run the chart's tests."""
-        self._run("test", self.name, f"--timeout={within}s")
+        self._run("test", self.name, f"--timeout={within_s}s")
 
     def _get(self, what: str, *options: str) -> Values:
         return json.loads(self._run("get", what, self.name, "--output=json", *options)) or {}
@@ -147,5 +150,5 @@ class Helm:
         return run(*arguments, *where, values=values, meanwhile=self.meanwhile)
 
 
-def _wait_options(within: int, wait: bool) -> Sequence[str]:
-    return f"--timeout={within}s", "--wait=watcher" if wait else "--wait=hookOnly"
+def _wait_options(within_s: int, wait: bool) -> Sequence[str]:
+    return f"--timeout={within_s}s", "--wait=watcher" if wait else "--wait=hookOnly"

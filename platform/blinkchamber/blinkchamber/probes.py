@@ -78,7 +78,7 @@ def restored() -> dict[str, float]:
                 add_event("restored", {"store": store, "seconds": seconds[store]})
             if folder:
                 spec = read_spec(Path(folder) / WORKLOAD)
-                reads = [read_restored(spec, store, backups.server(store)) for store in readable_stores(spec)]
+                reads = [read_restored(spec, store, backups.restored_server(store)) for store in readable_stores(spec)]
                 append_records(Path(folder) / RESTORED, reads)
     return seconds
 

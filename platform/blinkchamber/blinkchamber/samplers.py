@@ -33,8 +33,8 @@ class LocalSampler:
     def sample(self) -> list[Event]:
         """Return the `cpu` events since the last sample."""
         processes = self._table.read()
-        members = self._instances.members(processes)
-        return [*self._instances.sample(processes, members), *self._others.sample(processes, members)]
+        pids_by_instance = self._instances.members(processes)
+        return [*self._instances.sample(processes, pids_by_instance), *self._others.sample(processes, pids_by_instance)]
 
 
 def read_processes() -> dict[int, Process]:
@@ -52,20 +52,22 @@ class CpuSampler:
         """`sources` tells for each instance where its processes are found."""
         self._namespaces = {_inode(source.netns): name for name, source in sources.items() if source.netns}
         self._directories = {f"{source.directory}/": name for name, source in sources.items() if source.directory}
-        self._owners: dict[tuple[int, int], str | None] = {}  # the instance of each process, by pid and start time
-        self._before: dict[str, tuple[int, float]] = {}  # each instance's last sample: when, and its CPU seconds
+        self._instance_by_process: dict[
+            tuple[int, int], str | None
+        ] = {}  # the instance of each process, by pid and start time
+        self._last_sample: dict[str, tuple[int, float]] = {}  # each instance's last sample: when, and its CPU seconds
 
-    def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
+    def sample(self, processes: Mapping[int, Process], pids_by_instance: Mapping[str, list[int]]) -> list[Event]:
         """Return a `cpu` event per instance, none for its first sample, which is the baseline."""
         now = time.monotonic_ns()
         events = []
-        for name, pids in members.items():
-            total = sum(processes[pid].cpu_s for pid in pids)
-            previous_ns, previous_total = self._before.get(name, (0, 0.0))
-            self._before[name] = (now, total)
+        for name, pids in pids_by_instance.items():
+            total_s = sum(processes[pid].cpu_s for pid in pids)
+            previous_ns, previous_total_s = self._last_sample.get(name, (0, 0.0))
+            self._last_sample[name] = (now, total_s)
             if previous_ns:
                 # Counters reset after a kill, so a negative difference counts as zero.
-                percent = max(0.0, total - previous_total) / ((now - previous_ns) / 1e9) * 100
+                percent = max(0.0, total_s - previous_total_s) / ((now - previous_ns) / 1e9) * 100
                 rss = sum(processes[pid].rss for pid in pids)
                 events.append(Event(now, "cpu", {"instance": name, "percent": round(percent, 1), "rss": rss}))
         return events
@@ -73,23 +75,23 @@ class CpuSampler:
     def members(self, processes: Mapping[int, Process]) -> dict[str, list[int]]:
         """Return the pids by instance."""
         instances = (*self._namespaces.values(), *self._directories.values())
-        members: dict[str, list[int]] = {name: [] for name in instances}
+        pids_by_instance: dict[str, list[int]] = {name: [] for name in instances}
         for process in processes.values():
-            owner = self._owner(process)
+            owner = self._instance_of(process)
             if owner:
-                members[owner].append(process.pid)
-        return members
+                pids_by_instance[owner].append(process.pid)
+        return pids_by_instance
 
-    def _owner(self, process: Process) -> str | None:
+    def _instance_of(self, process: Process) -> str | None:
         """Return the instance of a process, None if it has none."""
         identity = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
         # It leaves both when it exits, but its CPU time still belongs to its instance.
         age_s = seconds_since_boot() - process.started * CLOCK_TICK_S
-        if identity not in self._owners or age_s < 2:
+        if identity not in self._instance_by_process or age_s < 2:
             owner = self._by_namespace(process.pid) or self._by_directory(process.pid)
-            self._owners[identity] = owner or self._owners.get(identity)
-        return self._owners[identity]
+            self._instance_by_process[identity] = owner or self._instance_by_process.get(identity)
+        return self._instance_by_process[identity]
 
     def _by_namespace(self, pid: int) -> str | None:
         return self._namespaces.get(_inode(f"/proc/{pid}/ns/net")) if self._namespaces else None
@@ -116,7 +118,7 @@ class _Reading(NamedTuple):
 
     at_ns: int
     machine_s: float
-    own_s: dict[str, float]
+    known_s: dict[str, float]
 
 
 class OthersSampler:
@@ -129,30 +131,36 @@ class OthersSampler:
 
     def __init__(self, run: int) -> None:
         """`run` is the pid from which all processes of the run descend."""
-        self._run = run
+        self._run_pid = run
         self._previous: _Reading | None = None
         self._previous_servers: list[Process] = []
 
-    def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
-        """Return one `cpu` event of `others`, or none the first time; `members` are the pids of each instance."""
+    def sample(self, processes: Mapping[int, Process], pids_by_instance: Mapping[str, list[int]]) -> list[Event]:
+        """Return one `cpu` event of `others`, or none the first time."""
         now = time.monotonic_ns()
         machine_s = machine.cpu_seconds_since_boot(*COUNTED_STAT_FIELDS)
-        servers = {pid for pids in members.values() for pid in pids}
-        own_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
-        own_s["run"] = sum(
-            p.cpu_s for p in processes.values() if p.pid not in servers and self._is_of_run(p, processes)
+        server_pids = {pid for pids in pids_by_instance.values() for pid in pids}
+        known_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in pids_by_instance.items()}
+        known_s["run"] = sum(
+            process.cpu_s
+            for process in processes.values()
+            if process.pid not in server_pids and self._is_of_run(process, processes)
         )
-        own_s["kernel"] = sum(p.cpu_s for p in processes.values() if p.kernel)
+        known_s["kernel"] = sum(process.cpu_s for process in processes.values() if process.kernel)
         # A process that ends adds its CPU time to its parent's. If the parent has ended too, that time is lost.
-        orphaned_s = sum(p.cpu_s for p in self._previous_servers if p.pid not in servers and p.parent not in servers)
+        orphaned_s = sum(
+            process.cpu_s
+            for process in self._previous_servers
+            if process.pid not in server_pids and process.parent not in server_pids
+        )
 
         previous = self._previous
-        self._previous = _Reading(now, machine_s, own_s)
-        self._previous_servers = [processes[pid] for pid in servers]
+        self._previous = _Reading(now, machine_s, known_s)
+        self._previous_servers = [processes[pid] for pid in server_pids]
         if not previous:
             return []
-        used_s = {name: total - previous.own_s.get(name, total) for name, total in own_s.items()}
-        if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -CLOCK_TICK_S for name in members):
+        used_s = {name: total - previous.known_s.get(name, total) for name, total in known_s.items()}
+        if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -CLOCK_TICK_S for name in pids_by_instance):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
         return [
@@ -163,6 +171,6 @@ class OthersSampler:
 
     def _is_of_run(self, process: Process, processes: Mapping[int, Process]) -> bool:
         ancestor: Process | None = process
-        while ancestor is not None and ancestor.pid != self._run:
+        while ancestor is not None and ancestor.pid != self._run_pid:
             ancestor = processes.get(ancestor.parent)
         return ancestor is not None

@@ -19,7 +19,9 @@ from standin_servers import Platform
 
 from blinkchamber.chart import secret_files
 from blinkchamber.clients.credentials import CLIENT_SECRET_PATH
-from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest, setup_for_user_chart, timestamp_in_days
+from blinkchamber.clients.zitadel_api import timestamp_in_days
+from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest
+from blinkchamber.clients.zitadel_user_setup import setup_for_user_chart
 from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError

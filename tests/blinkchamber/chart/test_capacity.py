@@ -11,10 +11,11 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.chart import capacity
-from blinkchamber.chart.capacity import OPTIONAL_PARTS, MachineResources
+from blinkchamber.chart import capacity, machine_resources
+from blinkchamber.chart.capacity import OPTIONAL_PARTS
+from blinkchamber.chart.machine_resources import MachineResources
 from blinkchamber.cli import deploy
-from blinkchamber.cluster import release
+from blinkchamber.cluster import release, release_values
 from blinkchamber.lifecycle import platform_life
 from blinkchamber.local.layout import load_values
 from chaosblink.history import MACHINE_EVENT, Event
@@ -50,7 +51,7 @@ def test_parts_that_fit_are_deployed(target: str, cores: float, memory_gib: floa
 
 @pytest.mark.parametrize(("cores", "fit"), [(2, []), (2.3, ["monitoring", "backup"]), (4, list(OPTIONAL_PARTS))])
 def test_zitadel_itself_leaves_less_room_for_parts(cores: float, fit: list[str]) -> None:
-    chosen = capacity.values_for_fitting_parts("local", MachineResources(cores, 24), zitadel=True)
+    chosen = capacity.values_for_fitting_parts("local", MachineResources(cores, 24), real_zitadel=True)
     assert [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]] == fit
 
 
@@ -101,10 +102,10 @@ def test_an_explicit_setting_wins(monkeypatch: pytest.MonkeyPatch) -> None:
     by_size = json.dumps(capacity.values_for_fitting_parts("local", MachineResources(1, 1)))
     values = load_values((by_size, "mail.enabled=true"))
     assert [part for part in OPTIONAL_PARTS if values[part]["enabled"]] == ["mail"]
-    monkeypatch.setattr(release, "this_machine", lambda: MachineResources(8, 32))
-    chosen = release.values_for_release("kind-x", ("mail.enabled=false",), None)
+    monkeypatch.setattr(release_values, "this_machine", lambda: MachineResources(8, 32))
+    chosen = release_values.values_for_release("kind-x", ("mail.enabled=false",), None)
     assert [part for part in OPTIONAL_PARTS if chosen[part]["enabled"]] == ["monitoring", "backup", "storage"]
-    assert release.values_for_release("a-company", (), None) == {}
+    assert release_values.values_for_release("a-company", (), None) == {}
 
 
 def machine(root: Path, groups: str, files: dict[str, str]) -> MachineResources:
@@ -112,7 +113,7 @@ def machine(root: Path, groups: str, files: dict[str, str]) -> MachineResources:
     for name, text in {"proc/self/cgroup": groups, **{f"sys/fs/cgroup/{k}": v for k, v in files.items()}}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
-    return capacity.this_machine(root)
+    return machine_resources.this_machine(root)
 
 
 def test_a_containers_limits_count_and_not_the_hosts(tmp_path: Path) -> None:
@@ -167,7 +168,7 @@ def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_p
 def test_up_refuses_limits_that_would_kill_its_servers(
     machine: MachineResources, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(capacity, "this_machine", lambda: machine)
+    monkeypatch.setattr(machine_resources, "this_machine", lambda: machine)
     monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
     with pytest.raises(PlatformError, match=why):
         platform_life.bring_up("small", (), "auto", print)
@@ -193,7 +194,7 @@ def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     upgrades: list[object] = []
     deployed = SimpleNamespace(chosen_values=dict, upgrade=lambda chosen, _: upgrades.append(chosen))
     monkeypatch.setattr(release, "Release", lambda *_: deployed)
-    monkeypatch.setattr(release, "this_machine", lambda: MachineResources(cores, 24))
+    monkeypatch.setattr(release_values, "this_machine", lambda: MachineResources(cores, 24))
     done = CliRunner().invoke(deploy.main, ["fit", "--context=kind-blinkchamber", *options])
     assert done.exit_code == 0, done.output
     assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
@@ -208,7 +209,7 @@ def test_two_threads_of_one_core_count_once(tmp_path, monkeypatch, siblings, cor
     for thread, listed in enumerate(siblings):
         (folder := tmp_path / f"sys/devices/system/cpu/cpu{thread}/topology").mkdir(parents=True)
         (folder / "thread_siblings_list").write_text(f"{listed}\n")
-    assert capacity.this_machine(tmp_path).cores == cores
+    assert machine_resources.this_machine(tmp_path).cores == cores
 
 
 def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
@@ -216,11 +217,11 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
     monkeypatch.delattr("os.sched_getaffinity")
     monkeypatch.setattr("psutil.cpu_count", lambda **_: 10)
     monkeypatch.setattr("subprocess.check_output", lambda *_, **__: b"4 8589934592\n")
-    assert capacity.this_machine() == capacity.MachineResources(4, 8)
+    assert machine_resources.this_machine() == machine_resources.MachineResources(4, 8)
 
 
 @pytest.mark.parametrize(("slowness", "kept"), [(2, list(OPTIONAL_PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
     samples = [Event(at, MACHINE_EVENT, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
     monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
-    assert parts("local", capacity.scaled_to_speed(MachineResources(2, 8)).cores, 8) == kept
+    assert parts("local", machine_resources.scaled_to_speed(MachineResources(2, 8)).cores, 8) == kept

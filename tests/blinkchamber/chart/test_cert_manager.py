@@ -6,8 +6,9 @@ import base64
 
 from cloudcoil.models.cert_manager.v1 import Certificate, Issuer
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_names import VAULT_INIT_SECRET
-from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.cluster import cert_manager, generated, secret_catalogue
 from blinkchamber.servers.certificate_secrets import SecretStore
 from chaosblink.platforms.kubernetes.api import Api
 from tests.support.chart.kept import Kept
@@ -23,7 +24,7 @@ ONE = (
 def installed(api: Api) -> list[dict[str, object]]:
     """The certificates that cert-manager is given by an installation."""
     generated.ensure_secrets(api)
-    authority, _ = generated.ensure_certificates(api, renewed=True)
+    authority, _ = generated.ensure_certificates(api, vault_renews=True)
     return cert_manager.prepare_renewals(api, authority)
 
 
@@ -56,12 +57,12 @@ def test_without_cert_manager_none_of_its_objects_is_rendered(objects: Objects, 
 
 def test_a_new_installation_has_every_certificate_renewed(api: Api, kept: Kept) -> None:
     kept.served = {cert_manager.API_PATH}
-    assert len(installed(api)) == len(generated.CERTIFICATES)
-    password = kept.secrets["blinkchamber", generated.SECRET]["vault-certificates-password"]
+    assert len(installed(api)) == len(secret_catalogue.CERTIFICATES)
+    password = kept.secrets["blinkchamber", chart_names.PASSWORDS_SECRET]["vault-certificates-password"]
     logins = {data["secret-id"] for (_, name), data in kept.secrets.items() if name == cert_manager.ISSUER_SECRET}
     assert logins == {password}
     kept.secrets[VAULT_INIT_SECRET] = {"done": "eA=="}  # the next upgrade
-    assert len(installed(api)) == len(generated.CERTIFICATES)
+    assert len(installed(api)) == len(secret_catalogue.CERTIFICATES)
 
 
 def test_a_vault_that_never_got_the_key_is_asked_for_nothing(api: Api, kept: Kept) -> None:

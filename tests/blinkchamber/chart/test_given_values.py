@@ -6,14 +6,10 @@ import socket
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.chart_values import (
-    defaults_by_dotted_key,
-    from_options,
-    is_localhost,
-    webhook_host,
-    with_chart_defaults,
-)
-from blinkchamber.cluster.release import values_for_release
+from blinkchamber.chart.alert_webhook import is_localhost, webhook_host
+from blinkchamber.chart.chart_values import defaults_by_dotted_key, with_chart_defaults
+from blinkchamber.chart.value_options import from_options
+from blinkchamber.cluster.release_values import values_for_release
 from blinkchamber.lifecycle.platform_life import unreachable_webhook
 from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values

@@ -13,11 +13,13 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
 from blinkchamber import helm
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.certificates import CertificateAuthority
 from blinkchamber.chart.chart_names import VAULT_INIT_SECRET
-from blinkchamber.cluster import generated, vault_product
+from blinkchamber.cluster import generated, prerequisites, secret_catalogue, vault_product
 from blinkchamber.cluster.images import unused_images
-from blinkchamber.cluster.release import Release, image_values, values_for_release
+from blinkchamber.cluster.release import Release
+from blinkchamber.cluster.release_values import image_values, values_for_release
 from blinkchamber.servers.certificate_secrets import SecretStore
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, NotFound, api_for_context
@@ -26,9 +28,9 @@ from tests.support.chart.kept import Kept
 
 def test_each_namespace_gets_its_secrets_and_no_others(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
-    for namespace, names in generated.SECRETS_BY_NAMESPACE.items():
-        assert set(kept.secrets.get((namespace, generated.SECRET), {})) == set(names)
-    assert len(base64.b64decode(kept.secrets["blinkchamber", generated.SECRET]["seal-key"])) == 32
+    for namespace, names in secret_catalogue.SECRETS_BY_NAMESPACE.items():
+        assert set(kept.secrets.get((namespace, chart_names.PASSWORDS_SECRET), {})) == set(names)
+    assert len(base64.b64decode(kept.secrets["blinkchamber", chart_names.PASSWORDS_SECRET]["seal-key"])) == 32
 
 
 def test_one_secret_has_one_value_everywhere(api: Api, kept: Kept) -> None:
@@ -40,19 +42,21 @@ def test_one_secret_has_one_value_everywhere(api: Api, kept: Kept) -> None:
 
 def test_an_installation_never_changes_a_secret_that_is_there(api: Api, kept: Kept) -> None:
     assert generated.ensure_secrets(api) > 0
-    kept.secrets["chaosblink", generated.SECRET]["chaos-role-id"] = "eA=="
+    kept.secrets["chaosblink", chart_names.PASSWORDS_SECRET]["chaos-role-id"] = "eA=="
     before = {key: dict(data) for key, data in kept.secrets.items()}
     assert generated.ensure_secrets(api) == 0
-    del kept.secrets["ingress", generated.SECRET]
+    del kept.secrets["ingress", chart_names.PASSWORDS_SECRET]
     assert generated.ensure_secrets(api) == 1
     assert kept.secrets == before
 
 
 def test_only_a_new_platform_gets_generated_client_ids(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
-    assert b"api_client_id" in base64.b64decode(kept.secrets["blinkchamber", generated.SECRET].pop("client-ids"))
+    assert b"api_client_id" in base64.b64decode(
+        kept.secrets["blinkchamber", chart_names.PASSWORDS_SECRET].pop("client-ids")
+    )
     generated.ensure_secrets(api)  # as in an upgrade from a release without them
-    assert base64.b64decode(kept.secrets["blinkchamber", generated.SECRET]["client-ids"]) == b"{}"
+    assert base64.b64decode(kept.secrets["blinkchamber", chart_names.PASSWORDS_SECRET]["client-ids"]) == b"{}"
 
 
 def test_certificates_are_of_one_authority_and_name_their_services(api: Api, kept: Kept) -> None:
@@ -61,13 +65,13 @@ def test_certificates_are_of_one_authority_and_name_their_services(api: Api, kep
     assert made
     ca = x509.load_pem_x509_certificate(authority.encode())
     assert {data["ca.crt"] for data in kept.maps.values()} == {authority}
-    assert {namespace for namespace, _ in kept.maps} == set(generated.SECRETS_BY_NAMESPACE)
-    for namespace, name, names in generated.CERTIFICATES:
+    assert {namespace for namespace, _ in kept.maps} == set(secret_catalogue.SECRETS_BY_NAMESPACE)
+    for namespace, name, names in secret_catalogue.CERTIFICATES:
         issued = x509.load_pem_x509_certificate(base64.b64decode(kept.secrets[namespace, name]["tls.crt"]))
         issued.verify_directly_issued_by(ca)
         alternatives = issued.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         assert alternatives.get_values_for_type(x509.DNSName) == list(names)
-        assert issued.not_valid_after_utc - issued.not_valid_before_utc > generated.LIFETIME
+        assert issued.not_valid_after_utc - issued.not_valid_before_utc > generated.CA_LIFETIME
 
 
 def test_certificates_are_kept_until_one_is_missing(api: Api, kept: Kept) -> None:
@@ -81,7 +85,7 @@ def test_certificates_are_kept_until_one_is_missing(api: Api, kept: Kept) -> Non
 
 def test_certificates_about_to_expire_are_renewed(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as short_lived:
-        short_lived.setattr(generated, "LIFETIME", generated.RENEW_BEFORE / 2)
+        short_lived.setattr(generated, "CA_LIFETIME", generated.RENEW_BEFORE / 2)
         first, _ = generated.ensure_certificates(api)
     second, made = generated.ensure_certificates(api)
     assert made
@@ -95,7 +99,7 @@ def lifetime(kept: Kept, namespace: str, name: str) -> datetime.timedelta:
 
 def test_a_new_vault_gets_the_key_and_renews_one_day_certificates(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
-    authority, _ = generated.ensure_certificates(api, renewed=True)
+    authority, _ = generated.ensure_certificates(api, vault_renews=True)
     handed_on = base64.b64decode(kept.secrets[VAULT_INIT_SECRET]["ca.pem"])
     assert authority.encode() in handed_on
     assert load_pem_private_key(handed_on, None)
@@ -105,9 +109,9 @@ def test_a_new_vault_gets_the_key_and_renews_one_day_certificates(api: Api, kept
 def test_the_key_is_not_handed_out_once_vault_is_set_up(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
     kept.secrets[VAULT_INIT_SECRET] = {"done": "eA=="}
-    generated.ensure_certificates(api, renewed=True)
+    generated.ensure_certificates(api, vault_renews=True)
     assert set(kept.secrets[VAULT_INIT_SECRET]) == {"done"}
-    assert lifetime(kept, "ingress", "edge-tls") > generated.LIFETIME
+    assert lifetime(kept, "ingress", "edge-tls") > generated.CA_LIFETIME
 
 
 def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kept: Kept, tmp_path: Path) -> None:
@@ -117,7 +121,7 @@ def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kep
     place.trust(trusted)
     assert place.trusted() == trusted
     assert len({data["ca.crt"] for data in kept.maps.values()}) == 1
-    for namespace, name, _ in generated.CERTIFICATES:
+    for namespace, name, _ in secret_catalogue.CERTIFICATES:
         assert x509.load_pem_x509_certificates(base64.b64decode(kept.secrets[namespace, name]["ca.crt"])) == trusted
     authority.issue(tmp_path, [], ["edge"])
     place.install("edge", (tmp_path / "tls.crt").read_bytes(), (tmp_path / "tls.key").read_bytes())
@@ -237,27 +241,30 @@ def test_an_uninstallation_does_not_wait_for_the_pod_of_helms_test(api: Api, mon
     monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
     release = release_on(api)
     release._helm = helm.Helm("test", "blinkchamber", "blinkchamber")
-    release.uninstall(within=1)
+    release.uninstall(within_s=1)
     assert not left
 
 
 def replace_ca(api: Api) -> None:
-    for namespace in generated.SECRETS_BY_NAMESPACE:
+    for namespace in secret_catalogue.SECRETS_BY_NAMESPACE:
         generated.put_ca(api, namespace, NEXT_CA)
 
 
-NEXT_CA = CertificateAuthority("next", generated.LIFETIME).certificate().decode()
+NEXT_CA = CertificateAuthority("next", generated.CA_LIFETIME).certificate().decode()
 
 
 def test_an_upgrade_replaces_pods_for_new_certificates_but_not_for_a_renewed_ca(api: Api, kept: Kept) -> None:
-    release, usual = release_on(api), {"certManager": False}
-    first = release._ensure_generated({"tls": usual})["tls"]
+    usual = {"certManager": False}
+    first = prerequisites.ensure_secrets_and_certificates(api, {"tls": usual}, print)["tls"]
     replace_ca(api)
     for given in (first, {"caBundle": first["caBundle"]}):  # earlier releases had no checksum
-        second = release._ensure_generated({"tls": usual | given})["tls"]
+        second = prerequisites.ensure_secrets_and_certificates(api, {"tls": usual | given}, print)["tls"]
         assert (second["caBundle"] == first["caBundle"], second["caChecksum"]) == (False, first["caChecksum"])
     del kept.secrets["ingress", "edge-tls"]
-    assert release._ensure_generated({"tls": usual | second})["tls"]["caChecksum"] != first["caChecksum"]
+    assert (
+        prerequisites.ensure_secrets_and_certificates(api, {"tls": usual | second}, print)["tls"]["caChecksum"]
+        != first["caChecksum"]
+    )
 
 
 def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
@@ -306,11 +313,10 @@ class Namespaces:
 def test_a_purge_spares_the_namespaces_that_were_there_before() -> None:
     owners = {"app.kubernetes.io/part-of": "blinkchamber-platform"}
     cluster = Namespaces(database={}, identity=dict(owners), videos=dict(owners))
-    release = release_on(cluster)
-    release._create_namespaces(allow_chaos=False)
-    assert cluster.labels.keys() == {*generated.SECRETS_BY_NAMESPACE, "videos"}
-    release._create_namespaces(allow_chaos=False)
-    release._purge(within=1)
+    prerequisites.create_namespaces(cluster, allow_chaos=False)
+    assert cluster.labels.keys() == {*secret_catalogue.SECRETS_BY_NAMESPACE, "videos"}
+    prerequisites.create_namespaces(cluster, allow_chaos=False)
+    prerequisites.delete_namespaces(cluster, within_s=1)
     assert cluster.labels == {"database": {}, "identity": owners, "videos": owners}
 
 

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_names import NAMESPACES_ALLOWING_ROOT
-from blinkchamber.cluster import generated
+from blinkchamber.cluster import secret_catalogue
 from blinkchamber.locations import CHART
 from tests.support.chart.objects import Objects, container, env, of_kind, pod_templates
 
@@ -24,7 +25,7 @@ SERVED = {
 }
 """Versions of the API that are stable and not deprecated."""
 
-SECRET_NAMES = {name for names in generated.SECRETS_BY_NAMESPACE.values() for name in names}
+SECRET_NAMES = {name for names in secret_catalogue.SECRETS_BY_NAMESPACE.values() for name in names}
 TO_START_OTHERS = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID"]
 NAMESPACES = {"blinkchamber", "database", "identity", "ingress", "mail"}
 
@@ -149,14 +150,14 @@ def test_every_pod_mounts_only_the_secrets_its_namespace_is_given(objects: Objec
             for source in volume.get("projected", {}).get("sources", [volume]):
                 secret = source.get("secret", {})
                 name = secret.get("secretName", secret.get("name"))
-                if name == generated.SECRET:
+                if name == chart_names.PASSWORDS_SECRET:
                     names = {entry["key"] for entry in secret["items"]}
-                    assert names <= set(generated.SECRETS_BY_NAMESPACE[item["metadata"]["namespace"]]), item[
+                    assert names <= set(secret_catalogue.SECRETS_BY_NAMESPACE[item["metadata"]["namespace"]]), item[
                         "metadata"
                     ]["name"]
                     mounted |= names
                 elif secret:
-                    made = {(namespace, name) for namespace, name, _ in generated.CERTIFICATES}
+                    made = {(namespace, name) for namespace, name, _ in secret_catalogue.CERTIFICATES}
                     assert (item["metadata"]["namespace"], name) in made
     assert mounted <= SECRET_NAMES
 

@@ -19,7 +19,7 @@ from blinkchamber.chart.chart_values import (
     with_chart_defaults,
     without_nulls,
 )
-from blinkchamber.cluster import release
+from blinkchamber.cluster import prerequisites, release, release_values
 from blinkchamber.local.layout import load_values
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
@@ -47,10 +47,10 @@ def test_helm_by_itself_deploys_safe_values(render: Render) -> None:
 def test_only_local_and_kind_platforms_get_the_cheap_values() -> None:
     assert (
         security_values_of(load_values())
-        == security_values_of(with_chart_defaults(release.values_for_release("kind-x", (), None)))
+        == security_values_of(with_chart_defaults(release_values.values_for_release("kind-x", (), None)))
         == cheap_security_values()
     )
-    assert security_values_of(with_chart_defaults(release.values_for_release("production", (), None))) == SAFE
+    assert security_values_of(with_chart_defaults(release_values.values_for_release("production", (), None))) == SAFE
 
 
 def test_the_safe_file_undoes_the_cheap_one() -> None:
@@ -64,7 +64,7 @@ def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
     monkeypatch.setattr(release, "Applier", lambda _: None)
     monkeypatch.setattr(release, "take_over_fields", lambda *_: None)
     monkeypatch.setattr(release, "render_chart", lambda _: [])
-    monkeypatch.setattr(release.Release, "_ensure_generated", lambda *_: {})
+    monkeypatch.setattr(prerequisites, "ensure_secrets_and_certificates", lambda *_: {})
 
     def upgraded(context: str, defaults: Values, chosen: Values) -> Values:
         given: Values = {}

@@ -6,7 +6,7 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import with_chart_defaults
-from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.cluster import cert_manager, secret_catalogue
 from blinkchamber.components import COMPONENT_CLASSES, COMPONENT_NAMES
 from chaosblink import components
 from tests.support.chart.objects import Objects, Render, container, env, named, of_kind, pod_templates
@@ -85,7 +85,7 @@ def test_the_certificate_server_may_change_only_the_secrets_of_certificates(rend
                 if rule["resources"] == ["secrets"]:
                     may |= {(role["metadata"]["namespace"], name) for name in rule["resourceNames"]}
     issuers = {(namespace, cert_manager.ISSUER_SECRET) for namespace in cert_manager.NAMESPACES}
-    assert may == {(namespace, name) for namespace, name, _ in generated.CERTIFICATES} | issuers
+    assert may == {(namespace, name) for namespace, name, _ in secret_catalogue.CERTIFICATES} | issuers
 
 
 def test_a_scheduled_job_runs_beside_the_server_and_is_not_one_of_its_pods(render: Render) -> None:

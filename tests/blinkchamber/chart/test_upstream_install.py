@@ -11,6 +11,7 @@ import httpx
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import cheap_security_values, merge_keeping_nulls, with_chart_defaults
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import SetupRequest
@@ -205,7 +206,7 @@ def test_shared_releases_are_left_alone(platform: SimpleNamespace, kept: Cluster
 
 def test_zitadel_gets_its_passwords_and_keeps_its_master_key(platform: SimpleNamespace, kept: Cluster) -> None:
     install(platform)
-    held = kept.secrets["database", generated.SECRET]
+    held = kept.secrets["database", chart_names.PASSWORDS_SECRET]
     settings = yaml_files.load(base64.b64decode(kept.secrets["identity", "zitadel-config"]["config.yaml"]).decode())
     assert settings["Database"]["Postgres"]["User"]["Password"] == base64.b64decode(held["zitadel-password"]).decode()
     assert settings["Caches"]["Connectors"]["Redis"]["Password"] == base64.b64decode(held["redis-password"]).decode()
@@ -213,7 +214,7 @@ def test_zitadel_gets_its_passwords_and_keeps_its_master_key(platform: SimpleNam
     assert settings["FirstInstance"]["Org"]["Human"]["Password"] == administrator
     key = kept.secrets["identity", "zitadel-masterkey"]["masterkey"]
     assert len(base64.b64decode(key)) == 32
-    kept.secrets["blinkchamber", generated.SECRET]["masterkey"] = "eA=="
+    kept.secrets["blinkchamber", chart_names.PASSWORDS_SECRET]["masterkey"] = "eA=="
     install(platform)
     assert kept.secrets["identity", "zitadel-masterkey"]["masterkey"] == key
 
@@ -221,11 +222,13 @@ def test_zitadel_gets_its_passwords_and_keeps_its_master_key(platform: SimpleNam
 def test_the_servers_get_the_ids_that_zitadel_has_generated(platform: SimpleNamespace, kept: Cluster) -> None:
     kept.servers = {"canary"}  # without the part `storage`
     install(platform)
-    own, suite = (platform.api.secret(namespace, generated.SECRET) for namespace in ("blinkchamber", "chaosblink"))
+    own, suite = (
+        platform.api.secret(namespace, chart_names.PASSWORDS_SECRET) for namespace in ("blinkchamber", "chaosblink")
+    )
     assert LoginRoute("", 0, "", "", "", **json.loads(own["client-ids"])).api_client_id == "2"  # as the canary does
     for held in (own, suite):
         assert (held["login-client-token"], held["api-secret"]) == (b"token", b"secret")
-    assert "login-client-token" not in kept.secrets["database", generated.SECRET]
+    assert "login-client-token" not in kept.secrets["database", chart_names.PASSWORDS_SECRET]
     assert kept.done[-1] == "new canary"
 
 

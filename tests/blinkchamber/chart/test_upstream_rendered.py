@@ -14,7 +14,7 @@ import pytest
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import merge_as_helm
-from blinkchamber.cluster import generated, layouts, zitadel
+from blinkchamber.cluster import layouts, secret_catalogue, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from blinkchamber.locations import CHART
 from chaosblink.system import yaml_files
@@ -68,15 +68,17 @@ def test_every_namespace_admits_its_pods(deployed: Objects) -> None:
     for item in deployed:
         if item["kind"] in ("Deployment", "StatefulSet", "Job", "CronJob", "DaemonSet"):
             for name, pod in pod_templates([item]).items():
-                level = "restricted" if place(item) in generated.SECRETS_BY_NAMESPACE else "privileged"
+                level = "restricted" if place(item) in secret_catalogue.SECRETS_BY_NAMESPACE else "privileged"
                 level = "baseline" if place(item) in chart_names.NAMESPACES_ALLOWING_ROOT.values() else level
                 assert level == "privileged" or refused(level, pod["spec"]) == [], f"{place(item)}/{name}"
 
 
 def test_every_secret_and_configuration_exists(deployed: Objects) -> None:
     there = {(item["kind"], place(item), item["metadata"]["name"]) for item in deployed}
-    there |= {("Secret", namespace, chart_names.PASSWORDS_SECRET) for namespace in generated.SECRETS_BY_NAMESPACE}
-    there |= {("Secret", namespace, name) for namespace, name, _ in generated.CERTIFICATES}
+    there |= {
+        ("Secret", namespace, chart_names.PASSWORDS_SECRET) for namespace in secret_catalogue.SECRETS_BY_NAMESPACE
+    }
+    there |= {("Secret", namespace, name) for namespace, name, _ in secret_catalogue.CERTIFICATES}
     for item in deployed:
         for kind, name in referred(item):
             assert name in MADE or (kind, place(item), name) in there, f"{item['kind']} of {place(item)}: {name}"

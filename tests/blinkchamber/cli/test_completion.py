@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.target import write_record
+from blinkchamber.local.state_folder import write_platform_record
 
 CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")
 
@@ -22,7 +22,7 @@ def state(tmp_path: Path) -> Path:
     for name in ("blinkchamber", "nightly"):
         (tmp_path / name).mkdir()
         values = load_values(("edge.replicaCount=2",) if name == "nightly" else ())
-        write_record(tmp_path / name, Layout(name, values, "198.18.251", False), "up")
+        write_platform_record(tmp_path / name, Layout(name, values, "198.18.251", False), "up")
     return tmp_path
 
 

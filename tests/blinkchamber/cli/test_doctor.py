@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.cli import doctor
-from blinkchamber.cli.doctor import KIND, LOCAL, PARTITIONS, Check
+from blinkchamber.cli import doctor, doctor_check, doctor_kind, doctor_local
+from blinkchamber.cli.doctor_check import KIND, LOCAL, PARTITIONS, Check
 
 
 def test_a_missing_requirement_blocks_what_needs_it() -> None:
@@ -28,21 +28,21 @@ def test_a_missing_requirement_blocks_what_needs_it() -> None:
 
 
 def test_every_check_that_fails_says_what_was_found_and_every_purpose_is_known() -> None:
-    for check in doctor.run_checks():
+    for check in doctor_local.run_checks():
         assert check.ok or check.found or check.remedy, check.name
         assert set(check.needed_for) <= set(doctor.PURPOSES), check.name
 
 
 def test_a_missing_program_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "_which", lambda _program: "")
-    monkeypatch.setattr(doctor, "pg_bin", lambda: "")
-    lacking = doctor.missing_by_purpose(doctor.run_checks())[LOCAL]
+    monkeypatch.setattr(doctor_check, "find_program", lambda _program: "")
+    monkeypatch.setattr(doctor_local, "pg_bin", lambda: "")
+    lacking = doctor.missing_by_purpose(doctor_local.run_checks())[LOCAL]
     assert {"redis-server", "haproxy", "pgpool", "PostgreSQL with repmgr"} <= set(lacking)
 
 
 def test_too_little_memory_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "MIN_MEMORY_GIB", {LOCAL: 10_000.0})
-    assert doctor.missing_by_purpose(doctor.run_checks())[LOCAL] != []
+    monkeypatch.setattr(doctor_local, "MIN_MEMORY_GIB", {LOCAL: 10_000.0})
+    assert doctor.missing_by_purpose(doctor_local.run_checks())[LOCAL] != []
 
 
 def test_the_command_prints_json_and_its_exit_code_is_the_answer(tmp_path: Path) -> None:
@@ -61,8 +61,8 @@ def test_the_command_prints_json_and_its_exit_code_is_the_answer(tmp_path: Path)
 
 
 def test_a_user_of_docker_needs_no_root_for_kind(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "_output_or_none", lambda *_: "go1.26")
-    monkeypatch.setattr(doctor.os, "geteuid", lambda: 65534)
-    monkeypatch.setattr(doctor.os, "access", lambda *_: False)
-    monkeypatch.setattr(doctor.network, "namespaces_possible", lambda: False)
-    assert doctor.missing_by_purpose([*doctor._privilege_checks(), *doctor._kind_checks()])[KIND] == []
+    monkeypatch.setattr(doctor_check, "output_or_none", lambda *_: "go1.26")
+    monkeypatch.setattr(doctor_local.os, "geteuid", lambda: 65534)
+    monkeypatch.setattr(doctor_local.os, "access", lambda *_: False)
+    monkeypatch.setattr(doctor_local.network, "namespaces_possible", lambda: False)
+    assert doctor.missing_by_purpose([*doctor_local._privilege_checks(), *doctor_kind.kind_checks()])[KIND] == []

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.cli import platform_commands
+from blinkchamber.cli import exec_command
 from blinkchamber.local.environment import start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 from chaosblink.cli import main
@@ -32,7 +32,7 @@ from chaosblink.system.locations import PLATFORM_FOLDER
 )
 def test_options_after_the_command_belong_to_it(words: str, name: str, command: str) -> None:
     with main.make_context("chaosblink", ["exec"]) as parent:
-        context = platform_commands.execute.make_context("exec", shlex.split(words), parent)
+        context = exec_command.execute.make_context("exec", shlex.split(words), parent)
     assert context.params == {"name": name, "instance": "vault-0", "command": tuple(shlex.split(command))}
 
 
@@ -54,8 +54,7 @@ def layout() -> Layout:
 def test_psql_finds_the_server_and_its_password_file(layout: Layout, tmp_path: Path) -> None:
     (server, *_), (pool, *_) = layout.instances("postgresql"), layout.instances("pgpool")
     found = [
-        platform_commands._client_variables(each, start_script_variables(layout, tmp_path, each))
-        for each in (server, pool)
+        exec_command._client_variables(each, start_script_variables(layout, tmp_path, each)) for each in (server, pool)
     ]
     assert [(each["PGHOST"], each["PGUSER"]) for each in found] == [
         (server.address, "postgres"),
@@ -77,7 +76,7 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
     program.write_text('#!/bin/sh\necho "$* ${REDISCLI_AUTH-none}"\n')
     program.chmod(0o755)
     variables["PATH"] = f"{tmp_path}:{variables['PATH']}"
-    variables |= platform_commands._client_variables(instance, variables)
+    variables |= exec_command._client_variables(instance, variables)
     done = subprocess.run(["sh", "-c", "redis-cli ping"], env=variables, capture_output=True, text=True, check=True)
     assert done.stdout == f"-h {instance.address} -p {instance.port} ping {password}\n"
     assert variables["PATH"].startswith(f"{PLATFORM_FOLDER}/")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from rich.console import Console
 
-from blinkchamber.cli.watch import Board
+from blinkchamber.cli.watch_board import Board
 from chaosblink.history import Event
 
 
@@ -45,9 +45,9 @@ def test_logins_are_counted_and_a_failure_is_printed_at_once() -> None:
     lines: list[str] = []
     board = Board(lines.append)
     assert board.summary() == "no login has ended yet"
-    board.login(True, 100, "")
-    board.login(False, 5000, "token:http-500")
-    board.login(True, 120, "")
+    board.record_login(True, 100, "")
+    board.record_login(False, 5000, "token:http-500")
+    board.record_login(True, 120, "")
     assert lines == ["login FAILED after 5000 ms: token:http-500", "logins succeed again (120 ms)"]
     assert board.summary() == "logins: 2 of the last 3 succeeded, median 110 ms, last failure token:http-500"
 

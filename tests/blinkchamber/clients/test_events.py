@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from blinkchamber.clients.events import read_written_and_delivered
+from blinkchamber.clients.event_reads import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute
 from chaosblink.clients.paths import make_client
 from chaosblink.clients.prober import Prober, Recorder

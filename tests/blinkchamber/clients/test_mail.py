@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.chart.certificates import CertificateAuthority
-from blinkchamber.clients.mail import MailPath, compose_mail, id_checked_against_digest
+from blinkchamber.clients.mail import MailPath
+from blinkchamber.clients.mail_format import compose_mail, id_checked_against_digest
 from blinkchamber.clients.routes import MailRoute
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec

@@ -12,7 +12,7 @@ from unittest.mock import ANY
 import httpx
 import pytest
 
-from blinkchamber.clients import zitadel_setup
+from blinkchamber.clients import zitadel_api, zitadel_setup, zitadel_user_setup
 from blinkchamber.clients.credentials import CLIENT_ID_KEYS, CLIENT_SECRET_PATH, ROUTE_FIELD_BY_SECRET_KEY
 from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest
 from blinkchamber.conformance.scratch import ScratchVault, scratch_vaults
@@ -61,6 +61,7 @@ def run(vault: ScratchVault, fake: Fake, zitadel: Administration, monkeypatch: p
     """Yield a function that sets ZITADEL up. Vault starts with the stand-in's values, as after an installation."""
     monkeypatch.setattr(zitadel_setup, "BCRYPT_COST", 4)
     monkeypatch.setattr(zitadel_setup, "STORED_SECRETS_GRACE_S", 0)
+    monkeypatch.setattr(zitadel_api, "RETRY_EVERY_S", 0.01)
     monkeypatch.setattr(zitadel_setup, "RETRY_EVERY_S", 0.01)
     vault.ask("POST", CLIENT_SECRET_PATH, {"data": {"token": "of the stand-in", "client_id": "1"}}).raise_for_status()
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
@@ -90,16 +91,16 @@ def test_a_second_run_adds_only_missing_users(run: Run, vault: ScratchVault, zit
 def test_the_token_expires_and_is_replaced_in_time(run: Run, vault: ScratchVault, zitadel: Administration) -> None:
     first = run()
     [asked] = [body["expirationDate"] for path, body in zitadel.calls if path.endswith("/AddPersonalAccessToken")]
-    assert zitadel_setup.timestamp_in_days(89) < asked == first["token_expires"] <= zitadel_setup.timestamp_in_days(90)
+    assert zitadel_api.timestamp_in_days(89) < asked == first["token_expires"] <= zitadel_api.timestamp_in_days(90)
     vault.ask(
-        "POST", CLIENT_SECRET_PATH, {"data": first | {"token_expires": zitadel_setup.timestamp_in_days(29)}}
+        "POST", CLIENT_SECRET_PATH, {"data": first | {"token_expires": zitadel_api.timestamp_in_days(29)}}
     ).raise_for_status()
     zitadel.generated["token"] = "next"
     assert run()["token"] == held(vault)["data"]["token"] == "next"
 
 
 def test_an_earlier_releases_endless_token_is_removed(run: Run, zitadel: Administration) -> None:
-    dates = {"old": "9999-12-31T23:59:59Z", "new": zitadel_setup.timestamp_in_days(90)}
+    dates = {"old": "9999-12-31T23:59:59Z", "new": zitadel_api.timestamp_in_days(90)}
     zitadel.tokens = [{"id": name, "expirationDate": date} for name, date in dates.items()]
     run()
     assert [body["tokenId"] for path, body in zitadel.calls if path.endswith("/RemovePersonalAccessToken")] == ["old"]
@@ -167,6 +168,6 @@ def test_an_early_zitadel_gets_its_application_through_the_first_api(
     monkeypatch.setattr(zitadel, "handle_request", answer)
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client:
-        setup = zitadel_setup.setup_for_user_chart(client, ORDER.admin_token, 0)
-        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.timestamp_in_days(7))
+        setup = zitadel_user_setup.setup_for_user_chart(client, ORDER.admin_token, 0)
+        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_api.timestamp_in_days(7))
     assert (account["client_id"], first_api, fake.seen["userinfo"]) == (CLIENT, {}, 1)

@@ -21,7 +21,7 @@ def test_facts_are_read_where_no_client_library_is_installed() -> None:
 def test_no_two_groups_of_instances_share_a_name_or_an_address() -> None:
     groups = [group for kind in COMPONENT_CLASSES.values() for group in kind.groups]
     assert len({group.stem for group in groups}) == len(groups)
-    chosen = [group.first for group in groups if group.first]
+    chosen = [group.first_octet for group in groups if group.first_octet]
     assert len(set(chosen)) == len(chosen)
 
 

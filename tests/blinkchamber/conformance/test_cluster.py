@@ -11,7 +11,7 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
-from blinkchamber.conformance import cluster, exposure
+from blinkchamber.conformance import cluster, secret_search
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import api_for_context
@@ -68,12 +68,12 @@ def test_secrets_of_every_namespace_are_searched_for(api: fake_api.FakeApi, targ
             "data": {f"secret-{number}": text}
         }
     api.objects["/api/v1/namespaces/blinkchamber/secrets/vault-init"] = {"data": {}}
-    secrets = exposure.secret_forms(target)
+    secrets = secret_search.secret_forms(target)
     assert len(set(secrets.values())) == 6
-    assert exposure.secrets_named_in(b"it is a-secret-of-identity", secrets) == ["secret-2"]
+    assert secret_search.secrets_named_in(b"it is a-secret-of-identity", secrets) == ["secret-2"]
 
 
 def test_a_namespace_whose_secrets_cannot_be_read_does_not_pass(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     assert api.objects
     with pytest.raises(PlatformError):
-        exposure.secret_forms(target)
+        secret_search.secret_forms(target)

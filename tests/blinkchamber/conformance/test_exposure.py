@@ -12,7 +12,7 @@ from typing import cast
 
 import pytest
 
-from blinkchamber.conformance import exposure
+from blinkchamber.conformance import secret_search
 from chaosblink.platforms import Target
 
 SECRET = "s3cr3t/with+marks=and-some-length"
@@ -33,20 +33,20 @@ def target(tmp_path: Path) -> Target:
 
 
 def test_every_secret_is_searched_for(target: Target) -> None:
-    assert set(exposure.secret_forms(target).values()) == {"redis-password", "seal-key", "init.json"}
+    assert set(secret_search.secret_forms(target).values()) == {"redis-password", "seal-key", "init.json"}
 
 
 @pytest.mark.parametrize("user", ["", "a", "ab", "abc", "chaos"])
 def test_base64_is_found_at_any_offset(target: Target, user: str) -> None:
     header = b"Authorization: Basic " + base64.b64encode(f"{user}:{SECRET}@example".encode())
-    assert exposure.secrets_named_in(header, exposure.secret_forms(target)) == ["redis-password"]
+    assert secret_search.secrets_named_in(header, secret_search.secret_forms(target)) == ["redis-password"]
 
 
 def test_url_and_hexadecimal_are_found(target: Target) -> None:
-    secrets = exposure.secret_forms(target)
-    assert exposure.secrets_named_in(urllib.parse.quote(SECRET, safe="").encode(), secrets) == ["redis-password"]
-    assert exposure.secrets_named_in(b"key=" + bytes(range(32)).hex().encode(), secrets) == ["seal-key"]
+    secrets = secret_search.secret_forms(target)
+    assert secret_search.secrets_named_in(urllib.parse.quote(SECRET, safe="").encode(), secrets) == ["redis-password"]
+    assert secret_search.secrets_named_in(b"key=" + bytes(range(32)).hex().encode(), secrets) == ["seal-key"]
 
 
 def test_unrelated_text_contains_no_secret(target: Target) -> None:
-    assert exposure.secrets_named_in(base64.b64encode(os.urandom(4096)), exposure.secret_forms(target)) == []
+    assert secret_search.secrets_named_in(base64.b64encode(os.urandom(4096)), secret_search.secret_forms(target)) == []

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.conformance.cluster import Kubectl, exec_arguments, with_variable_from_stdin
+from blinkchamber.conformance.kubectl import Kubectl, exec_arguments, with_variable_from_stdin
 from chaosblink.platforms import PlatformError
 
 PROGRAM = """#!/bin/sh

@@ -14,7 +14,7 @@ import filelock
 import pytest
 
 from blinkchamber.chart.certificates import CertificateAuthority
-from blinkchamber.conformance import job, tls_versions
+from blinkchamber.conformance import locks, tls_versions
 from blinkchamber.conformance.metrics_page import samples, series_names, zero_samples
 from blinkchamber.conformance.verdict_list import VerdictCollector, pytest_command_for
 from blinkchamber.conformance.wire import wire
@@ -32,7 +32,7 @@ def target(tmp_path: Path) -> Target:
 
 def test_two_conformance_runs_share_a_platform_and_chaos_waits_for_both(target: Target) -> None:
     chaos = filelock.FileLock(target.state / "lock")
-    with job.hold_shared(target), job.hold_shared(target), pytest.raises(filelock.Timeout):
+    with locks.hold_shared(target), locks.hold_shared(target), pytest.raises(filelock.Timeout):
         chaos.acquire(timeout=0)
     with chaos.acquire(timeout=0):
         pass
@@ -42,19 +42,23 @@ def test_a_chaos_run_keeps_conformance_out(target: Target) -> None:
     with (
         filelock.FileLock(target.state / "lock").acquire(timeout=0),
         pytest.raises(PlatformError, match="alone"),
-        job.hold_shared(target),
+        locks.hold_shared(target),
     ):
         pass
 
 
 def test_a_disturbing_test_has_the_platform_alone(target: Target, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(job, "TURN_WITHIN_S", 0.2)
-    with job.hold_for_one_test(target, alone=False):
-        with job.hold_for_one_test(target, alone=False):
+    monkeypatch.setattr(locks, "TURN_WITHIN_S", 0.2)
+    with locks.hold_for_one_test(target, alone=False):
+        with locks.hold_for_one_test(target, alone=False):
             pass
-        with pytest.raises(Timeout), job.hold_for_one_test(target, alone=True):
+        with pytest.raises(Timeout), locks.hold_for_one_test(target, alone=True):
             pass
-    with job.hold_for_one_test(target, alone=True), pytest.raises(Timeout), job.hold_for_one_test(target, alone=False):
+    with (
+        locks.hold_for_one_test(target, alone=True),
+        pytest.raises(Timeout),
+        locks.hold_for_one_test(target, alone=False),
+    ):
         pass
 
 

@@ -50,7 +50,7 @@ def host(cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.Monkey
     assert cluster
     made = Host(target)
     monkeypatch.setenv(chart_names.NODE_DRIVER_VARIABLE, "127.0.0.1")
-    monkeypatch.setattr(ReleaseTarget, "host", lambda _: made)
+    monkeypatch.setattr(ReleaseTarget, "node_driver", lambda _: made)
     monkeypatch.setattr(upgrade, "start_heartbeat", lambda _: None)
     return made
 

@@ -7,7 +7,7 @@ import socket
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.load import measure
+from blinkchamber.load import own_locust
 from chaosblink.cli import main
 from chaosblink.platforms import PlatformError
 
@@ -38,11 +38,11 @@ def test_a_port_in_use_is_named_with_the_next_step(options: list[str], way_out: 
     with socket.create_server(("127.0.0.1", 0)) as other:
         port = other.getsockname()[1]
         with pytest.raises(PlatformError, match=f"port {port} is taken .* choose another with {way_out}"):
-            measure.check_ports([option.format(port) for option in options])
-        measure.check_ports(["--headless", "--web-port", str(port)])
-    measure.check_ports([option.format(port) for option in options])
+            own_locust.check_ports([option.format(port) for option in options])
+        own_locust.check_ports(["--headless", "--web-port", str(port)])
+    own_locust.check_ports([option.format(port) for option in options])
 
 
 def test_a_port_that_does_not_exist() -> None:
     with pytest.raises(PlatformError, match=r"port 99999 .*--web-port"):
-        measure.check_ports(["--web-port", "99999"])
+        own_locust.check_ports(["--web-port", "99999"])

@@ -8,7 +8,8 @@ import pytest
 from blinkchamber.chart.as_platform_file import platform_file_of
 from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.target import LocalTarget, write_record
+from blinkchamber.local.state_folder import write_platform_record
+from blinkchamber.local.target import LocalTarget
 from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.platforms.file import platform_file
 
@@ -19,7 +20,7 @@ def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: p
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     monkeypatch.setenv(TRUSTED_CA_VARIABLE, "")
     (tmp_path / "own").mkdir()
-    write_record(tmp_path / "own", Layout("own", load_values(), "127.18.9", False), "up")
+    write_platform_record(tmp_path / "own", Layout("own", load_values(), "127.18.9", False), "up")
 
     def secret_file(_target: LocalTarget, name: str) -> Path:
         (tmp_path / name).write_text(SECRET)

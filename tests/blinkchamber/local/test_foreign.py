@@ -10,9 +10,9 @@ from click.testing import CliRunner
 
 from blinkchamber import creator
 from blinkchamber.cli.platform_commands import down
-from blinkchamber.local import bring_up, network
+from blinkchamber.local import bring_up, network, tear_down
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.target import write_record
+from blinkchamber.local.state_folder import write_platform_record
 from chaosblink.instances import PlatformError
 
 
@@ -21,7 +21,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The folder of a platform whose namespaces are gone, as after a reboot."""
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     (folder := tmp_path / "stale").mkdir()
-    write_record(folder, Layout("stale", load_values(), "198.18.7", True), "up")
+    write_platform_record(folder, Layout("stale", load_values(), "198.18.7", True), "up")
     return folder
 
 
@@ -30,7 +30,9 @@ def links(monkeypatch: pytest.MonkeyPatch) -> tuple[list[dict[str, str]], list[s
     """The interfaces that a stand-in for `ip` lists, and its other commands."""
     listed: list[dict[str, str]] = []
     commands: list[str] = []
-    monkeypatch.setattr(network, "_ip", lambda *w: json.dumps(listed) if "-json" in w else commands.append(" ".join(w)))
+    monkeypatch.setattr(
+        network, "run_ip", lambda *w: json.dumps(listed) if "-json" in w else commands.append(" ".join(w))
+    )
     return listed, commands
 
 
@@ -39,21 +41,21 @@ def links(monkeypatch: pytest.MonkeyPatch) -> tuple[list[dict[str, str]], list[s
 )
 def test_down_spares_the_names_and_addresses_that_another_platform_has_taken(state, links, alias, removed) -> None:
     links[0].append({"ifname": f"{network.INTERFACE_PREFIX}7", "ifalias": alias})
-    bring_up.down("stale")
+    tear_down.down("stale")
     assert ({command.split()[0] for command in links[1]}, state.exists()) == (removed, False)
 
 
 def test_down_refuses_a_copy_of_a_platforms_folder(state, links) -> None:
     copy = state.rename(state.with_name("copy"))
     with pytest.raises(PlatformError, match="is not a platform's own folder"):
-        bring_up.down("copy")
+        tear_down.down("copy")
     assert (copy.exists(), links[1]) == (True, [])
 
 
 @pytest.mark.usefixtures("state")
 def test_up_refuses_a_foreign_namespace_with_an_instances_name(links, monkeypatch) -> None:
     monkeypatch.setattr(network, "namespace_inode", lambda node: int(node.endswith("vault-0")))
-    monkeypatch.setattr(bring_up.preflight, "check", lambda *_: True)
+    monkeypatch.setattr(bring_up.preflight, "check_and_choose_namespaces", lambda *_: True)
     with pytest.raises(PlatformError, match="vault-0 exists, and is not ours"):
         bring_up.up("new", load_values(("vault.product=openbao",)), "namespaces", print)
     assert links[1] == []

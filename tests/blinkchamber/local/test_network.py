@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from blinkchamber.local import network
+from blinkchamber.local import address_ranges, network
 from blinkchamber.local.layout import Layout, load_values
 
 USUAL = [
@@ -31,8 +31,8 @@ USUAL = [
     ids=["nothing", "a tunnel", "a tunnel's own address", "a kind cluster", "a tunnel with all"],
 )
 def test_an_address_range_in_use_is_skipped(more: list, first: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(network, "_ip", lambda *_: json.dumps([*USUAL, *more]))
-    assert next(network.candidate_prefixes(), None) == first
+    monkeypatch.setattr(network, "run_ip", lambda *_: json.dumps([*USUAL, *more]))
+    assert next(address_ranges.candidate_prefixes(), None) == first
 
 
 def test_each_network_has_an_interface_of_its_own() -> None:

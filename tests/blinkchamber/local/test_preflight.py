@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cli import doctor
+from blinkchamber.cli import doctor_check, doctor_local
 from blinkchamber.local import preflight
 from chaosblink.platforms import PlatformError
 
@@ -104,7 +104,9 @@ def test_a_port_that_is_taken_everywhere_is_taken_on_loopback_too() -> None:
 
 
 def test_the_doctor_says_what_up_would_say() -> None:
-    found = {check.found for check in as_user(NAMELESS, doctor.run_checks) if doctor.LOCAL in check.needed_for}
+    found = {
+        check.found for check in as_user(NAMELESS, doctor_local.run_checks) if doctor_check.LOCAL in check.needed_for
+    }
     with pytest.raises(PlatformError) as refused:
         as_user(NAMELESS, preflight.check_and_choose_namespaces, "auto")
     assert str(refused.value) in found

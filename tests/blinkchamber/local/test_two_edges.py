@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
-from blinkchamber.local import network
+from blinkchamber.local import network, packet_filter
 from blinkchamber.local.environment import enter_instance_prefix, hosts_file_text, start_script_variables
 from blinkchamber.local.layout import Layout, load_values
 
@@ -47,10 +47,10 @@ def test_identity_gets_host_names_except_on_loopback(tmp_path: Path) -> None:
 
 def test_a_partition_drops_everything_or_spares_the_runs_own_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     scripts: list[str] = []
-    monkeypatch.setattr(network, "_nft", lambda _, script: scripts.append(script))
+    monkeypatch.setattr(network, "run_nft", lambda _, script: scripts.append(script))
     victim = HERE.instances("redis")[0]
-    network.partition(HERE, victim, inbound=True, outbound=True)
-    network.partition(HERE, victim, inbound=True, outbound=False, clients=False)
+    packet_filter.partition(HERE, victim, inbound=True, outbound=True)
+    packet_filter.partition(HERE, victim, inbound=True, outbound=False, clients=False)
     whole, spared = (script.splitlines() for script in scripts)
     assert [line.split(" cut ")[1].split(" counter")[0] for line in whole] == [
         f"ip daddr {victim.address}",

@@ -15,7 +15,7 @@ import pytest
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.node_driver import launch, nodes
-from blinkchamber.node_driver.nodes import ContainerEngine, NodeContainer, engine_of_cluster
+from blinkchamber.node_driver.container_engine import ContainerEngine, NodeContainer, engine_of_cluster
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, undo_all
 from chaosblink.injection.guardian import Guardian
@@ -195,7 +195,7 @@ class Cluster(Target):
     def lifetime(self, instance: Instance) -> str:
         return instance.name
 
-    def host(self) -> Any:
+    def node_driver(self) -> Any:
         return self._driver.client()
 
 
@@ -249,7 +249,7 @@ def test_without_a_driver_node_faults_are_not_run(monkeypatch: pytest.MonkeyPatc
     assert all("kind cluster's host" in target.cannot(fault) for fault in ("node-isolate", "node-kill", "node-pause"))
     assert target.cannot("kill") == ""
     with pytest.raises(PlatformError, match="kind cluster's host"):
-        target.host()
+        target.node_driver()
     monkeypatch.setenv(chart_names.NODE_DRIVER_VARIABLE, "198.19.0.1")
     assert [target.cannot(fault) for fault in ("node-isolate", "node-kill", "node-pause")] == ["", "", ""]
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from blinkchamber.own_chart import nodes
+from blinkchamber.own_chart import node_count, nodes
 from blinkchamber.own_chart.images import full_name
 from chaosblink.conformance.charts.objects import Object
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
 
-LAPTOP, ZONE = nodes.Resources(4, 16), "topology.kubernetes.io/zone"
+LAPTOP, ZONE = node_count.Resources(4, 16), "topology.kubernetes.io/zone"
 OWN = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": "kubernetes.io/hostname"}
 
 
@@ -38,7 +38,7 @@ def release(replicas=3, resources=None, claims=(), **pod):
     ],
 )
 def test_there_are_enough_nodes(chart, count):
-    assert nodes.count_needed(chart, LAPTOP) == count
+    assert node_count.count_needed(chart, LAPTOP) == count
 
 
 @pytest.mark.parametrize(
@@ -52,12 +52,12 @@ def test_there_are_enough_nodes(chart, count):
 )
 def test_what_cannot_fit_is_refused(chart, said):
     with pytest.raises(PlatformError, match=said):
-        nodes.count_needed(chart, LAPTOP)
+        node_count.count_needed(chart, LAPTOP)
 
 
 def test_the_report_says_if_the_machine_is_overbooked():
-    assert not list(nodes.overbooking_warnings(release(3, {"requests": {"cpu": "1"}}), LAPTOP))
-    [said] = nodes.overbooking_warnings(release(3, {"requests": {"cpu": "2"}}), LAPTOP)
+    assert not list(node_count.overbooking_warnings(release(3, {"requests": {"cpu": "1"}}), LAPTOP))
+    [said] = node_count.overbooking_warnings(release(3, {"requests": {"cpu": "2"}}), LAPTOP)
     assert "request 6 cores" in said
 
 

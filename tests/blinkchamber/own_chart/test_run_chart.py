@@ -113,7 +113,9 @@ def world(tmp_path, monkeypatch):
     (tmp_path / "images.env").write_text("suite=blinkchamber.test/suite:1\n")
     (tmp_path / "users-kubeconfig").write_text("current-context: production\n")
     made = World(tmp_path)
-    set_up = SimpleNamespace(advance=lambda: None, vault_is_open=False, waits_for="", platform=lambda: ENTRIES)
+    set_up = SimpleNamespace(
+        advance=lambda: None, vault_is_open=False, why_not_open="", create_accounts_and_describe=lambda: ENTRIES
+    )
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
     monkeypatch.setattr(cluster_life, "run_script", made.script)
@@ -128,7 +130,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(from_job, "DescribedJob", lambda *_, **__: None)
     monkeypatch.setattr(from_job.jobs, "follow", made.job)
     for module in (installing, run_folder):
-        monkeypatch.setattr(module, "RUNS", tmp_path / "runs")
+        monkeypatch.setattr(module, "RUNS_FOLDER", tmp_path / "runs")
     made.api.start()
     yield made
     made.api.stop()

@@ -42,7 +42,7 @@ def set_up(shop, corrections):
 def test_corrections_win_key_by_key(shop, tmp_path):
     (file := tmp_path / "mine.yaml").write_text("{redis: {back_within: 15}, rates: {logins: 0.5}}")
     guessed = {"namespace": "shop", "selector": "app=cache", "secret": "cache", "keys": {"password": "word"}}
-    assert set_up(shop, read_corrections(file)).platform() == {
+    assert set_up(shop, read_corrections(file)).create_accounts_and_describe() == {
         "redis": guessed | {"back_within": "15"},
         "rates": {"logins": "0.5"},
     }
@@ -53,31 +53,31 @@ def test_the_masters_name_is_read_and_no_password_is_demanded(shop):
     files = {"name": "files", "configMap": {"name": "files"}}
     shop.pod("watcher", "127.0.0.1", {"app": "watcher"}, box("sentinel", 26379), [files])
     shop.pod("cache", "127.0.0.1", {"app": "cache"}, box("redis", 6379))
-    content = set_up(shop, {}).platform()
+    content = set_up(shop, {}).create_accounts_and_describe()
     assert (content["sentinel"]["master"], "secret" in content["redis"]) == ("baskets", False)
 
 
 def test_a_vault_that_is_left_out_of_the_test_is_still_opened(shop):
     shop.pod("vault-0", "", {"app": "vault"}, box("vault", 8200))
     (servers := set_up(shop, {"vault": None})).advance()
-    assert servers.waits_for == "no server runs"
+    assert servers.why_not_open == "no server runs"
 
 
 def test_an_installation_without_a_vault_waits_for_none(shop):
     (servers := set_up(shop, {})).advance()
-    assert (servers.waits_for, servers.vault_is_open) == ("", False)
+    assert (servers.why_not_open, servers.vault_is_open) == ("", False)
 
 
 def test_another_secret_drops_the_guessed_keys(shop):
     shop.secret("mine", {"password": "b"})
-    assert "keys" not in set_up(shop, {"redis": {"secret": "mine"}}).platform()["redis"]
+    assert "keys" not in set_up(shop, {"redis": {"secret": "mine"}}).create_accounts_and_describe()["redis"]
 
 
 @pytest.mark.usefixtures("zitadel")
 def test_null_leaves_an_entry_out(shop):
-    assert list(set_up(shop, {"identity": None}).platform()) == ["redis"]
+    assert list(set_up(shop, {"identity": None}).create_accounts_and_describe()) == ["redis"]
     with pytest.raises(PlatformError, match="no servers to test were found in the namespace shop"):
-        set_up(shop, {"identity": None, "redis": None}).platform()
+        set_up(shop, {"identity": None, "redis": None}).create_accounts_and_describe()
 
 
 @pytest.mark.parametrize(
@@ -93,14 +93,14 @@ def test_a_file_without_entries_is_refused(tmp_path, text, said):
 def test_a_wrong_correction_creates_nothing(shop):
     shop.secret("iam-admin-pat", {"pat": "a"})
     with pytest.raises(FileError, match="back_within"):
-        set_up(shop, {"redis": {"back_within": "soon"}}).platform()
+        set_up(shop, {"redis": {"back_within": "soon"}}).create_accounts_and_describe()
     assert shop.written == []
 
 
 @pytest.mark.usefixtures("zitadel")
 def test_other_tokens_are_not_taken_for_the_administrators(shop):
     with pytest.raises(PlatformError, match=r"set zitadel\.configmapConfig\.FirstInstance\.Org\.Machine"):
-        set_up(shop, {}).platform()
+        set_up(shop, {}).create_accounts_and_describe()
 
 
 @pytest.mark.usefixtures("zitadel")

@@ -89,7 +89,7 @@ def running(folder, count, **options):
 @pytest.mark.parametrize("way", ["secured", "retry_join"])
 def test_every_server_is_opened_and_the_token_writes_only_below_chaos(tmp_path, way, auto_unseal):
     with running(tmp_path, 3, auto_unseal=auto_unseal, **{way: True}) as servers:
-        content = servers.set_up().platform()
+        content = servers.set_up().create_accounts_and_describe()
         entry = content["vault"]
         assert ("vault-auto-unseal" in content.get("rules_off", {})) != auto_unseal
         assert not any(servers.seal(name)["sealed"] for name in servers.addresses)
@@ -106,7 +106,7 @@ def test_every_server_is_opened_and_the_token_writes_only_below_chaos(tmp_path, 
 def test_a_restarted_server_is_unsealed_and_no_key_is_shown(tmp_path):
     with running(tmp_path, 1, secured=True) as servers:
         set_up, file, timeline = servers.set_up(), tmp_path / "platform.yaml", tmp_path / "timeline.jsonl"
-        file.write_text(as_yaml(set_up.platform()))
+        file.write_text(as_yaml(set_up.create_accounts_and_describe()))
         with set_up.vault_variables() as variables:
             subprocess.run(
                 [preflight.openbao_path(), "secrets", "list"], env=variables, check=True, capture_output=True
@@ -129,19 +129,21 @@ def test_a_vault_in_another_cluster_is_neither_initialised_nor_unsealed(tmp_path
         guest = servers.set_up(own_cluster=False)
         guest.advance()
         with pytest.raises(PlatformError, match="the suite has not initialised this Vault"):
-            guest.platform()
+            guest.create_accounts_and_describe()
         assert (servers.seal("vault-0")["initialized"], servers.shop.written) == (False, [])
 
         made = servers.ask("vault-0", "sys/init", secret_shares=3, secret_threshold=2).json()
         servers.shop.secret("chaosblink-vault-root", {"token": made["root_token"]})
         servers.shop.secret("chaosblink-vault-unseal", {"keys": "\n".join(made["keys"][:2])})
         with pytest.raises(PlatformError, match="vault-0 is sealed; initialise and unseal it yourself"):
-            guest.platform()
+            guest.create_accounts_and_describe()
 
         for key in made["keys"][:2]:
             servers.ask("vault-0", "sys/unseal", key=key)
         until(lambda: guest.advance() or guest.vault_is_open, 60, "Vault leads")
-        assert guest.platform()["vault"]["keys"] == {"after_start_input": "chaosblink-vault-unseal/keys"}
+        assert guest.create_accounts_and_describe()["vault"]["keys"] == {
+            "after_start_input": "chaosblink-vault-unseal/keys"
+        }
         assert servers.shop.written == ["chaosblink-vault"]
 
 
@@ -149,7 +151,7 @@ def test_every_token_is_revoked_without_the_administrator(tmp_path):
     with running(tmp_path, 1, secured=True) as servers:
         made = []
         for _ in range(2):
-            made.append(servers.shop.held(servers.set_up().platform()["vault"]["secret"])["token"])
+            made.append(servers.shop.held(servers.set_up().create_accounts_and_describe()["vault"]["secret"])["token"])
 
         def statuses():
             return [servers.ask("vault-0", "auth/token/lookup-self", token).status_code for token in made]

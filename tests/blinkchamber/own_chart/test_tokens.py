@@ -7,9 +7,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.clients import zitadel_setup
+from blinkchamber.clients import zitadel_user_setup
 from blinkchamber.cluster import release_suite
-from blinkchamber.own_chart import pods, stored_secrets
+from blinkchamber.own_chart import pods, stored_secrets, zitadel_administrator
 from blinkchamber.own_chart import zitadel as own_chart_zitadel
 from chaosblink.cli import main
 from chaosblink.platforms.file.platform_file import Parts
@@ -55,12 +55,12 @@ def zitadel(monkeypatch):
                 server.tokens[number] = f"secret-{number}"
                 return dict(zip(own_chart_zitadel.TOKEN_KEYS, (f"secret-{number}", number), strict=True))
 
-        monkeypatch.setattr(zitadel_setup, "setup_for_user_chart", lambda *_: Setup())
+        monkeypatch.setattr(zitadel_user_setup, "setup_for_user_chart", lambda *_: Setup())
         monkeypatch.setattr(pods, "_presented_certificate", lambda _: None)
         monkeypatch.setattr(api, "connect", lambda _: shop.api)
         monkeypatch.setattr(described_rights, "revoke", lambda _: None)
         monkeypatch.setattr(release_suite, "disallow_chaos", lambda *_: None)
-        admin, part = own_chart_zitadel.Administrator("a test", "admin"), Parts({"identity": entry})["identity"]
+        admin, part = zitadel_administrator.Administrator("a test", "admin"), Parts({"identity": entry})["identity"]
         server.set_up = lambda: own_chart_zitadel.set_up(shop.api, part, admin, knows_issuer=True)
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         yield server

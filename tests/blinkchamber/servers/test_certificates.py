@@ -12,7 +12,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from blinkchamber.chart.certificates import CertificateAuthority
-from blinkchamber.servers.certificates import FolderStore, Renewal, is_due_for_renewal, is_signed_by
+from blinkchamber.servers.certificate_store import FolderStore
+from blinkchamber.servers.certificates import Renewal, is_due_for_renewal, is_signed_by
 
 SERVERS = ("edge-0", "vault-0")
 
@@ -33,7 +34,7 @@ class Signer:
         self._next = CertificateAuthority("next")
         return x509.load_pem_x509_certificate(self._next.certificate())
 
-    def sign_by(self, authority: x509.Certificate) -> None:
+    def make_default_issuer(self, authority: x509.Certificate) -> None:
         assert x509.load_pem_x509_certificate(self._next.certificate()) == authority
         self.authority = self._next
 
@@ -41,7 +42,7 @@ class Signer:
 @pytest.fixture
 def signer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Signer:
     """Two servers with valid certificates, and no waiting between steps."""
-    monkeypatch.setattr(FolderStore, "seen_s", 0)
+    monkeypatch.setattr(FolderStore, "propagation_s", 0)
     first = CertificateAuthority("first")
     for server in SERVERS:
         first.issue(tmp_path / "instances" / server / "tls", ["127.0.0.1"], [server])
@@ -56,7 +57,7 @@ def trusted_by_all(place: FolderStore) -> bool:
 def test_nothing_is_renewed_early(signer: Signer, tmp_path: Path) -> None:
     place = FolderStore(tmp_path)
     before = place.certificates()
-    Renewal(place, signer).look()
+    Renewal(place, signer).take_next_step()
     assert place.certificates() == before
 
 
@@ -65,7 +66,7 @@ def test_an_expiring_certificate_is_renewed_for_the_same_names(signer: Signer, t
     old = CertificateAuthority("first", datetime.timedelta(minutes=10))
     old.issue(tmp_path / "instances" / "edge-0" / "tls", ["127.0.0.1"], ["edge-0", "app.test"])
     assert is_due_for_renewal(place.certificates()["edge-0"])
-    Renewal(place, signer).look()
+    Renewal(place, signer).take_next_step()
     renewed = place.certificates()["edge-0"]
     assert not is_due_for_renewal(renewed)
     names = renewed.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -81,7 +82,7 @@ def test_every_certificate_stays_trusted_at_each_step_of_a_new_ca(signer: Signer
     trusted = []
     for _ in range(4):
         assert trusted_by_all(place)
-        renewal.look()
+        renewal.take_next_step()
         trusted.append(len(place.trusted()))
     assert trusted == [2, 2, 1, 1]
     assert trusted_by_all(place)
@@ -96,10 +97,10 @@ def test_an_externally_created_ca_waits_until_it_is_trusted(signer: Signer, tmp_
     before = place.certificates()
     signer.authority = CertificateAuthority("by hand")
     renewal = Renewal(place, signer)
-    renewal.look()
+    renewal.take_next_step()
     assert place.certificates() == before
     assert len(place.trusted()) == 2
-    renewal.look()
+    renewal.take_next_step()
     assert place.certificates() != before
     assert trusted_by_all(place)
 
@@ -115,7 +116,7 @@ def serve():
     else:
         signal.raise_signal(signal.SIGUSR1)
 
-certificates.store_for = lambda _: types.SimpleNamespace(look_s=600, certificates=dict)
+certificates.store_for = lambda _: types.SimpleNamespace(check_every_s=600, certificates=dict)
 certificates.exporter = lambda _: types.SimpleNamespace(serve_forever=lambda: threading.Timer(0.3, serve).start())
 certificates.Renewal.next_authority = lambda _: sys.exit(7)
 certificates.main()

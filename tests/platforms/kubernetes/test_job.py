@@ -143,7 +143,7 @@ def test_a_rollback_restores_nodes_first_and_has_the_driver_beside_it(
     monkeypatch.setattr(cluster_life, "running_node_driver", driver)
     monkeypatch.setattr(Applied, "apply", lambda _, objects: made.extend(objects))
     monkeypatch.setattr(Applied, "remove", lambda *_: None)
-    assert cluster_life.Cluster("x", "kubernetes").run_command(["rollback"]) == 0
+    assert cluster_life.PlatformCluster("x", "kubernetes").run_command(["rollback"]) == 0
     assert asked == ["undo somewhere", "begin somewhere", "end"]
     environment = made[-1]["spec"]["template"]["spec"]["containers"][0]["env"]
     assert {"name": "CHAOSBLINK_NODE_DRIVER", "value": "198.19.0.1"} in environment
@@ -228,7 +228,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     monkeypatch.setattr(cluster_life.run_folder, "RUNS_FOLDER", tmp_path / "here")
     monkeypatch.setattr(jobs, "open_run_volume", lambda api, _: contextlib.nullcontext(RunVolume(api, "reader")))
     monkeypatch.setattr(ReleaseJob, "__init__", _named(ReleaseJob.__init__))
-    assert cluster_life.Cluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137
+    assert cluster_life.PlatformCluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137
     (place,) = judged
     assert place.name.endswith("-kubernetes")
     assert (place / "postgresql-primary-kill" / "round-01" / "history.jsonl").exists()
@@ -249,7 +249,7 @@ def test_nothing_of_a_kind_cluster_stays_on_this_machine(monkeypatch: pytest.Mon
     monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     for kept in ("cluster-kind-x/secrets", "nodes-x/faults", "cluster-kind-other", "x"):
         (tmp_path / kept).mkdir(parents=True)
-    cluster_life.Cluster("x", "kind").down()
+    cluster_life.PlatformCluster("x", "kind").down()
     assert sorted(path.name for path in tmp_path.iterdir()) == ["cluster-kind-other", "x"]
 
 
@@ -260,7 +260,7 @@ def scripts(cluster: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> li
     cluster.objects[SYSTEM] = {"metadata": {"uid": "1"}}
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(cluster_life, "run_script", lambda path, *_words: ran.append(path))
-    monkeypatch.setattr(cluster_life.Cluster, "_refuse_foreign", lambda *_: None)
+    monkeypatch.setattr(cluster_life.PlatformCluster, "_refuse_foreign_cluster", lambda *_: None)
     return ran
 
 
@@ -270,15 +270,15 @@ def test_only_a_kind_cluster_is_removed_when_it_is_unreachable(
 ) -> None:
     cluster.stop()
     cluster.start()  # elsewhere
-    cluster_life.Cluster("x", kind).remove_if_unreachable(print)
+    cluster_life.PlatformCluster("x", kind).remove_if_unreachable(print)
     assert scripts == expected
 
 
 def test_a_kind_cluster_that_answers_is_not_removed(cluster: Any, scripts: list[str]) -> None:
-    cluster_life.Cluster("x", "kind").remove_if_unreachable(print)
+    cluster_life.PlatformCluster("x", "kind").remove_if_unreachable(print)
     cluster.acts["GET", SYSTEM] = lambda _: (429, {"message": "too many requests"})
     with pytest.raises(PlatformError, match=r"too many requests$"):
-        cluster_life.Cluster("x", "kind").remove_if_unreachable(print)
+        cluster_life.PlatformCluster("x", "kind").remove_if_unreachable(print)
     assert not scripts
 
 
@@ -286,5 +286,5 @@ def test_up_alone_leaves_an_unreachable_kind_cluster(cluster: Any, scripts: list
     cluster.stop()
     cluster.start()  # elsewhere
     with pytest.raises(PlatformError, match="`chaosblink down --target kind` removes what is left"):
-        cluster_life.Cluster("x", "kind").up((), print)
+        cluster_life.PlatformCluster("x", "kind").up((), print)
     assert not scripts

@@ -56,9 +56,9 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
         return 0, [folder]
 
     monkeypatch.setattr(run_folder, "RUNS_FOLDER", tmp_path / "runs")
-    monkeypatch.setattr(cluster_life.Cluster, "_run", in_a_job)
+    monkeypatch.setattr(cluster_life.PlatformCluster, "_run_as_job", in_a_job)
     monkeypatch.setattr(cluster_life, "running_node_driver", lambda *_: nullcontext(""))
-    monkeypatch.setattr(job.cluster, "program", str)
+    monkeypatch.setattr(job.kubectl, "kubectl_path", str)
     monkeypatch.setattr(job, "open_target", lambda _: plain)
     monkeypatch.setattr(job, "run_and_store_verdicts", lambda _, folder, *__: record("procedures", folder))
     return words

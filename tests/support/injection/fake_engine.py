@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import psutil
 
-from blinkchamber.node_driver.nodes import NodeContainer
+from blinkchamber.node_driver.container_engine import NodeContainer
 from chaosblink.platforms import PlatformError
 from chaosblink.waiting import until
 

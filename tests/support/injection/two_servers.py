@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from blinkchamber.local import network
+from blinkchamber.local import address_ranges, network
 from blinkchamber.local.target import LocalTarget, processes_of
 from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.injection.agent.node import Node
@@ -56,8 +56,8 @@ def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
     monkeypatch.setattr("chaosblink.products.redis.server.REPLY_TIMEOUT_S", 30.0)
     prefix = next(
         each
-        for each in [*network.candidate_prefixes()][::-1]
-        if not network.is_in_use(each) and network.claim_prefix(each)
+        for each in [*address_ranges.candidate_prefixes()][::-1]
+        if not address_ranges.is_in_use(each) and address_ranges.claim_prefix(each)
     )
     name, made = f"faults-{os.getpid()}", TwoServers(tmp_path)
     both = [Instance(f"redis-{n}", "redis", n, f"{prefix}.{n + 1}", 6379, f"{name}-{n}") for n in range(2)]

@@ -54,26 +54,27 @@ class Backups:
                 "in a cluster the backup's pod does it: kubectl exec -n database backup-0 -- /files/drill.sh"
             )
         self._target = target
-        self.place = target.instances(Backup.name)[0]  # the backup server
+        self.backup_server = target.instances(Backup.name)[0]  # the backup server
 
     def make(self, store: str) -> None:
         """Back up a store's current contents; PlatformError when that fails. Call `wait_for_full_backup` first."""
         if store == "postgresql":
-            self._archive()
+            self._archive_wal()
             return
-        command, variables = self._script("copy.sh", store)
+        command, variables = self._script_command("copy.sh", store)
         if subprocess.run(command, env=variables, stdin=subprocess.DEVNULL, check=False).returncode:
-            raise PlatformError(f"{store} could not be copied: chaosblink logs {self.place.name}")
+            raise PlatformError(f"{store} could not be copied: chaosblink logs {self.backup_server.name}")
 
     @contextmanager
     def restored(self, store: str, moment: str = "") -> Iterator[float]:
         """Restore a store's newest backup, and yield the duration in seconds.
 
         With `moment`, PostgreSQL returns to that time, and Vault and Redis to their last copy before it.
-        The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
+        The restored servers (`restored_server`) run until the block ends; PlatformError when there is nothing to
+        restore.
         """
         arguments = [moment] if moment else []
-        command, variables = self._script(f"drill-{store}.sh", *arguments)
+        command, variables = self._script_command(f"drill-{store}.sh", *arguments)
         pipe = subprocess.PIPE
         drill = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
         with drill:
@@ -92,11 +93,11 @@ class Backups:
             finally:
                 drill.communicate()  # closing its input tells the script to stop the restored servers
 
-    def server(self, store: str) -> Instance:
+    def restored_server(self, store: str) -> Instance:
         """Return the server of a restored store: `postgresql`, `vault`, `redis-2`."""
         product, _, set_number = store.partition("-")
         port = RESTORED_SERVER_PORTS[product] + int(set_number or 1) - 1
-        return replace(self.place, component=product, port=port)
+        return replace(self.backup_server, component=product, port=port)
 
     def wait_for_full_backup(self) -> None:
         """Wait until a full backup has been finished for two seconds, because restore times are whole seconds."""
@@ -112,14 +113,14 @@ class Backups:
 
         wait_or_fail(exists, BACKUP_WITHIN_S, "a full backup is there", every=0.2)
 
-    def _archive(self) -> None:
+    def _archive_wal(self) -> None:
         """Switch to a new WAL segment, and wait until the old one is in the repository."""
-        server = Postgresql(self._target)
-        with server.administrator(resolve(self._target, "postgresql/primary")[0]) as connection:
+        postgresql = Postgresql(self._target)
+        with postgresql.administrator(resolve(self._target, "postgresql/primary")[0]) as connection:
             row = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
         assert row is not None
         segment = row[0]
-        with server.administrator(self.place) as connection:
+        with postgresql.administrator(self.backup_server) as connection:
 
             def archived() -> bool:
                 last = connection.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
@@ -127,10 +128,10 @@ class Backups:
 
             wait_or_fail(archived, ARCHIVED_WITHIN_S, f"the repository has {segment}", every=0.2)
 
-    def _script(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
+    def _script_command(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
         """Return the command line and the environment that run one of the scripts on the backup server."""
         script = str(self._target.state / "files" / Backup.name / name)
-        return self._target.inside(self.place, [script, *arguments])
+        return self._target.inside(self.backup_server, [script, *arguments])
 
 
 def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:

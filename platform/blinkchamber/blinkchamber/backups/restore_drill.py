@@ -47,9 +47,9 @@ class MarkedStore:
         """Write marks; they are acknowledged when this returns."""
         raise NotImplementedError
 
-    def moment(self) -> str:
-        """Return the moment to restore, empty for the newest backup."""
-        return ""
+    def recovery_point(self) -> str | None:
+        """Return the present as a point in time to recover to; None for a store that has only snapshots."""
+        return None
 
     def read(self, backups: Backups) -> set[str]:
         """Return the marks that the restored servers have."""
@@ -60,26 +60,26 @@ def restore_drill(target: Target) -> Iterator[DrillResult]:
     """Restore every store from its backup alone, one after the other; PlatformError when one cannot be restored."""
     backups = Backups(target)
     backups.wait_for_full_backup()
-    marks: dict[str, MarkedStore] = {
+    stores: dict[str, MarkedStore] = {
         "postgresql": PostgresqlMarks(target),
         "vault": VaultMarks(target),
         "redis": RedisMarks(target),
     }
-    for store, marked in marks.items():
+    for store, marked_store in stores.items():
         before = _new_marks()
         later = _new_marks()
-        marked.write(before)
-        if moment := marked.moment():
+        marked_store.write(before)
+        if moment := marked_store.recovery_point():
             # Point-in-time recovery: the backup contains the later marks too, and the restore must stop before them.
-            marked.write(later)
+            marked_store.write(later)
             backups.make(store)
         else:
             # A snapshot: note the time, so that we restore this one even if the schedule makes a newer one meanwhile.
             backups.make(store)
             moment = datetime.now(UTC).isoformat()
-            marked.write(later)
+            marked_store.write(later)
         with backups.restored(store, moment) as seconds:
-            restored = marked.read(backups)
+            restored = marked_store.read(backups)
         yield DrillResult(
             store,
             seconds,
@@ -105,7 +105,7 @@ class PostgresqlMarks(MarkedStore):
             for mark in marks:
                 client.execute("INSERT INTO restore_drill VALUES (%s)", [mark])
 
-    def moment(self) -> str:
+    def recovery_point(self) -> str:
         """Return the server's time, with a pause on both sides that separates it from the commits."""
         with self._server.client() as client:
             row = client.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.1)").fetchone()
@@ -114,7 +114,7 @@ class PostgresqlMarks(MarkedStore):
         return str(row[0])
 
     def read(self, backups: Backups) -> set[str]:
-        with self._server.client(backups.server("postgresql")) as client:
+        with self._server.client(backups.restored_server("postgresql")) as client:
             return {row[0] for row in client.execute("SELECT id FROM restore_drill").fetchall()}
 
 
@@ -135,7 +135,7 @@ class VaultMarks(MarkedStore):
 
     def _client(self, backups: Backups | None = None) -> Any:
         """Return a client that is logged in to the live Vault or, with `backups`, to the restored one."""
-        client = Vault(self._target).client(backups.server("vault") if backups else None)
+        client = Vault(self._target).client(backups.restored_server("vault") if backups else None)
         app_role = {name: self._target.secret(f"chaos-{name.replace('_', '-')}") for name in ("role_id", "secret_id")}
         client.auth.approle.login(**app_role)
         return client
@@ -160,6 +160,6 @@ class RedisMarks(MarkedStore):
     def read(self, backups: Backups) -> set[str]:
         marks: set[str] = set()
         for number in self._server.sets():
-            with self._server.client(backups.server(f"redis-{number}")) as client:
+            with self._server.client(backups.restored_server(f"redis-{number}")) as client:
                 marks |= client.smembers(DRILL_KEY)
         return marks

@@ -43,14 +43,14 @@ def platform_file_of(target: Target) -> str:
 
 def component_entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
-    product = components.entry_class(component)  # says which keys an entry of this component takes
+    entry_format = components.entry_class(component)  # says which keys an entry of this component takes
     service = target.services().get(component, Service())
     settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
     if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
         leader = "redis@1" if component == "redis" else component
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
-    keys = list(product.settings)
-    if product.has_data:
+    keys = list(entry_format.settings)
+    if entry_format.has_data:
         keys += ["hand_over", *SERVICE_GUARANTEES]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
     location = (
@@ -58,7 +58,7 @@ def component_entry(target: Target, component: str) -> Entry:
         if in_cluster(target)
         else _location_of_processes(target, component, files)
     )
-    if product.has_service and not in_cluster(target):
+    if entry_format.has_service and not in_cluster(target):
         location["service"] = authority(service.address.partition(",")[0], service.port)
     if component == "postgresql" and "backup" in target.components():
         location["unlisted"] = 1  # the backup server's standby is never promoted
@@ -98,8 +98,8 @@ def _servers_in_entry(target: Target, component: str) -> list[Instance]:
 
 
 def _account_keys(component: str) -> tuple[str, ...]:
-    product = components.entry_class(component)
-    return (*product.account, *product.optional_account)
+    entry_format = components.entry_class(component)
+    return (*entry_format.account, *entry_format.optional_account)
 
 
 def _comments(target: Target, component: str) -> str:

@@ -1,44 +1,17 @@
-"""Compares this machine's cores and memory with what a BlinkChamber needs, and chooses the optional parts that fit.
+"""Compares a machine's cores and memory with what a BlinkChamber needs, and chooses the optional parts that fit.
 
-`target` is `local` or `kind`. The core of the platform is always deployed; `OPTIONAL_PARTS` are optional. The argument
-`zitadel` says that the real ZITADEL runs in place of its lighter stand-in.
+`target` is `local` or `kind`. `real_zitadel` says that ZITADEL itself runs in place of our lighter stand-in for it.
 """
 
 from __future__ import annotations
 
 import math
-import os
-import platform
-import resource
-import subprocess
 from collections.abc import Iterable
-from contextlib import suppress
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import replace
 from typing import Any, NamedTuple
 
-import psutil
-
+from blinkchamber.chart.machine_resources import MachineResources
 from blinkchamber.components.identity import runs_real_zitadel
-from chaosblink.observer.machine import measure_slowness
-from chaosblink.system.environment import tool_environment
-from chaosblink.system.limits import allowed_cores, control_groups, numbers_in, physical_cores
-
-GIB = 2**30
-
-
-@dataclass(frozen=True, slots=True)
-class MachineResources:
-    """What this process may use: in a container its limits, which /proc/meminfo and the number of cores do not show."""
-
-    cores: float
-    """Real cores. The sizes below were measured on those, and a core's second thread adds only a fraction."""
-    memory_gib: float
-    free_gib: float = math.inf
-    """Memory that is not in use now."""
-    processes: float = math.inf
-    """How many more processes and threads may be started."""
-    is_slow: bool = False
 
 
 class Size(NamedTuple):
@@ -63,10 +36,10 @@ PROCESSES_WITH_ALL_PARTS, PROCESSES_WITHOUT_PARTS = 800, 400
 """Processes and threads of a local platform and a run on it: with all optional parts, and with none."""
 
 
-def _size_needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
+def _size_needed(target: str, real_zitadel: bool, parts: Iterable[str] = ()) -> Size:
     """Return what a platform with these optional parts needs."""
     sizes = [CORE_PLATFORM_SIZES[target]]
-    if zitadel:
+    if real_zitadel:
         sizes.append(ZITADEL_EXTRA_SIZE)
     sizes += [OPTIONAL_PARTS[part] for part in parts]
     cores = sum(size.cores for size in sizes)
@@ -74,14 +47,14 @@ def _size_needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
     return Size(round(cores, 2), round(memory_gib, 2))
 
 
-def size_with_all_parts(target: str, zitadel: bool = False) -> Size:
+def size_with_all_parts(target: str, real_zitadel: bool = False) -> Size:
     """Return what a platform with all its parts needs."""
-    return _size_needed(target, zitadel, OPTIONAL_PARTS)
+    return _size_needed(target, real_zitadel, OPTIONAL_PARTS)
 
 
-def values_for_fitting_parts(target: str, machine: MachineResources, zitadel: bool = False) -> dict[str, Any]:
+def values_for_fitting_parts(target: str, machine: MachineResources, real_zitadel: bool = False) -> dict[str, Any]:
     """Return the chart's values that switch each part on or off, so that the platform fits the machine."""
-    core = _size_needed(target, zitadel)
+    core = _size_needed(target, real_zitadel)
     spare_cores = machine.cores - core.cores
     spare_memory = machine.memory_gib - core.memory_gib
     values = {}
@@ -111,9 +84,8 @@ def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
     )
     if not is_left_out:
         return absent
-    parts_up_to_it = list(OPTIONAL_PARTS)[
-        : list(OPTIONAL_PARTS).index(part) + 1
-    ]  # the parts before it get their cores first
+    # The parts before it get their cores first.
+    parts_up_to_it = list(OPTIONAL_PARTS)[: list(OPTIONAL_PARTS).index(part) + 1]
     needed = _size_needed(target, runs_real_zitadel(values), parts_up_to_it)
     return f"{absent} ({part} needs {needed.cores:g} cores)"
 
@@ -151,58 +123,3 @@ def describe_fit(target: str, machine: MachineResources, values: dict[str, Any])
         return f"{resources}: room for every part"
     settings = ",".join(f"{part}.enabled=true" for part in missing)
     return f"{resources}: without {', '.join(missing)}; --set {settings} adds them"
-
-
-def this_machine(root: Path = Path("/")) -> MachineResources:
-    """Return what this process may use now; `root` is where /proc and /sys lie."""
-    if platform.system() != "Linux":
-        return _container_engine_vm()
-    memory = psutil.virtual_memory()
-    total = float(memory.total)
-    free = float(memory.available)
-    processes = math.inf
-    is_root = os.geteuid() == 0  # the limit on a user's processes does not apply to root
-    if not is_root and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
-        processes = limit
-    for group in control_groups("memory", root):
-        for limit_file, used_file, reclaimable in (
-            ("memory.max", "memory.current", "inactive_file"),  # cgroups v2
-            ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),  # cgroups v1
-        ):
-            for maximum in numbers_in(group / limit_file):  # none if there is no limit
-                used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", reclaimable)
-                total = min(total, maximum)
-                free = min(free, maximum - used)
-    for group in control_groups("pids", root):
-        for maximum in numbers_in(group / "pids.max"):
-            processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
-    cores = min(allowed_cores(root), physical_cores(root))
-    return MachineResources(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
-
-
-def scaled_to_speed(machine: MachineResources) -> MachineResources:
-    """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
-    from chaosblink.judgement.checkers.slowness import SLOW_FACTOR  # the checkers are slow to import
-
-    factor = measure_slowness()
-    return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW_FACTOR else machine
-
-
-def _container_engine_vm() -> MachineResources:
-    """Return the virtual machine in which Docker or Podman runs kind's nodes; this machine if neither answers."""
-    for engine, fields in (("docker", "{{.NCPU}} {{.MemTotal}}"), ("podman", "{{.Host.CPUs}} {{.Host.MemTotal}}")):
-        with suppress(OSError, ValueError, subprocess.SubprocessError):
-            command = [engine, "info", "--format", fields]
-            output = subprocess.check_output(command, env=tool_environment(), stderr=subprocess.DEVNULL, timeout=30)
-            threads, memory = map(int, output.split())
-            return MachineResources(min(threads, physical_cores()), memory / GIB)
-    return MachineResources(physical_cores(), psutil.virtual_memory().total / GIB)
-
-
-def _statistic(file: Path, name: str) -> float:
-    """Return a figure from a file of `name value` lines; 0 if it is missing."""
-    try:
-        statistics = dict(line.split() for line in file.read_text().splitlines())
-    except OSError:
-        return 0
-    return float(statistics.get(name, 0))

@@ -37,35 +37,35 @@ def parse_set(expression: str, as_text: bool = False) -> Values:
             is_list = expression.startswith("={", key.end())
             raise ValueError("a list must end with }" if is_list else f'key "{key[0]}" has no value')
         # The key `a.b[0]` becomes the steps ["a", "b", 0].
-        steps = [
+        key_path = [
             int(index[1:-1]) if index else _unescape(name)
             for index, name in re.findall(rf"(?s)({INDEX})|({KEY_PART})", key[0])
         ]
         if value["items"] is None:
-            _set_at(values, steps, convert(value["single"]))
+            _set_at(values, key_path, convert(value["single"]))
         else:
             items = ITEM.findall(value["items"] + ",")
-            _set_at(values, steps, [convert(item) for item in items])
+            _set_at(values, key_path, [convert(item) for item in items])
         position = value.end()
     return values
 
 
-def _set_at(node: Any, steps: list[int | str], value: Any) -> Any:
+def _set_at(node: Any, key_path: list[int | str], value: Any) -> Any:
     """Put a value at the end of a path of keys and indexes, and return `node`, which is created if it is None."""
-    if not steps:
+    if not key_path:
         return value
-    step, *rest = steps
-    if isinstance(step, str) and isinstance(node, dict | None):
+    key_or_index, *rest = key_path
+    if isinstance(key_or_index, str) and isinstance(node, dict | None):
         node = {} if node is None else node
-        node[step] = _set_at(node.get(step), rest, value)
-    elif isinstance(step, int) and isinstance(node, list | None):
-        if step > MAX_LIST_INDEX:
-            raise ValueError(f"the index {step} is above {MAX_LIST_INDEX}")
+        node[key_or_index] = _set_at(node.get(key_or_index), rest, value)
+    elif isinstance(key_or_index, int) and isinstance(node, list | None):
+        if key_or_index > MAX_LIST_INDEX:
+            raise ValueError(f"the index {key_or_index} is above {MAX_LIST_INDEX}")
         node = node or []
-        node.extend([None] * (step + 1 - len(node)))
-        node[step] = _set_at(node[step], rest, value)
+        node.extend([None] * (key_or_index + 1 - len(node)))
+        node[key_or_index] = _set_at(node[key_or_index], rest, value)
     else:
-        raise ValueError(f"{step} is below a key that has another value already")
+        raise ValueError(f"{key_or_index} is below a key that has another value already")
     return node
 
 

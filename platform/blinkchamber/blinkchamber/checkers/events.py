@@ -1,9 +1,10 @@
 """Checks that events reach their consumer: in time, all of them, once, and in the order in which ZITADEL wrote them.
 
-The event relay carries ZITADEL's events to the consumer through three lists, one for each priority. At its end, a round
-reads each list from both sides: what ZITADEL's store has written, and what the consumer has committed.
+The event relay carries ZITADEL's events to the consumer through three queues, one for each priority. A round is one
+injection of a fault. At its end, it reads each queue from both sides: what ZITADEL's store has written, and what the
+consumer has committed.
 
-A round is one injection of a fault, and `@checks` names the recorded files that a checker needs.
+`@checks` names the recorded files that a checker needs. A `Finding` has a verdict, a figure and its reasons.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class _What(Wording):
 
 
 class QueueContents(NamedTuple):
-    """One list: ids as the store holds them in its order, ids as they were delivered, and duplicates removed there."""
+    """One queue: its ids in the store's order, its ids as delivered, and how many duplicates the consumer removed."""
 
     queue: str
     written: list[str]
@@ -40,8 +41,8 @@ class QueueContents(NamedTuple):
     removed: int
 
 
-def read_queues(recorded: Round) -> tuple[list[QueueContents], str]:
-    """Return every list's two sides, and why they cannot be judged (empty if they can)."""
+def read_queues(recorded: Round) -> tuple[list[QueueContents], str | None]:
+    """Return the contents of every queue and None, or else no queues and why they cannot be judged."""
     if not recorded.event_reads and not (recorded.folder / EVENT_READS).exists():
         return [], f"{EVENT_READS} is missing"
     reads = {(read.source, read.queue): read for read in recorded.event_reads}
@@ -53,54 +54,54 @@ def read_queues(recorded: Round) -> tuple[list[QueueContents], str]:
             gaps.append(f"{source} {queue}: {read.why or 'incomplete'}")
     if gaps:
         return [], "; ".join(gaps)
-    sides = []
+    queues = []
     for queue in QUEUES:
         store, consumer = reads["store", queue], reads["consumer", queue]
-        sides.append(QueueContents(queue, written=store.ids, delivered=consumer.ids, removed=consumer.removed))
-    if not any(side.written for side in sides):
+        queues.append(QueueContents(queue, written=store.ids, delivered=consumer.ids, removed=consumer.removed))
+    if not any(contents.written for contents in queues):
         return [], "no event was written in this round, so nothing is proven"
-    return sides, ""
+    return queues, None
 
 
 @checks(EVENT_READS, counts_losses=True)
 def events_delivered(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` events were written but not delivered, or delivered but never written."""
-    sides, why = read_queues(recorded)
-    if why:
-        return unknown(why)
+    queues, why_unknown = read_queues(recorded)
+    if why_unknown:
+        return unknown(why_unknown)
     facts = [
-        Fact(What.WRONG_ITEMS, server=side.queue, count=len(ids), ids=ids, detail=mistake)
-        for side in sides
-        for mistake, ids in _ids_by_mistake(side).items()
+        Fact(What.WRONG_ITEMS, server=contents.queue, count=len(ids), ids=ids, detail=mistake)
+        for contents in queues
+        for mistake, ids in _ids_by_mistake(contents).items()
         if ids
     ]
-    count = sum(len(ids) for side in sides for ids in _ids_by_mistake(side).values())
+    count = sum(len(ids) for contents in queues for ids in _ids_by_mistake(contents).values())
     if count > bound:
         return Finding.of("fail", count, *facts)
-    written = ", ".join(f"{len(side.written)} {side.queue}" for side in sides)
+    written = ", ".join(f"{len(contents.written)} {contents.queue}" for contents in queues)
     return Finding("pass", count, f"every event was delivered: {written}")
 
 
-def _ids_by_mistake(side: QueueContents) -> dict[str, list[str]]:
-    written, delivered = set(side.written), set(side.delivered)
-    lost = [event_id for event_id in side.written if event_id not in delivered]
-    phantoms = [event_id for event_id in dict.fromkeys(side.delivered) if event_id not in written]
+def _ids_by_mistake(contents: QueueContents) -> dict[str, list[str]]:
+    written, delivered = set(contents.written), set(contents.delivered)
+    lost = [event_id for event_id in contents.written if event_id not in delivered]
+    phantoms = [event_id for event_id in dict.fromkeys(contents.delivered) if event_id not in written]
     return {"lost": lost, "never written": phantoms}
 
 
 @checks(EVENT_READS, wrong_data="events twice")
 def events_once(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` events were delivered more than once, over all lists."""
-    sides, why = read_queues(recorded)
-    if why:
-        return unknown(why)
-    counts = Counter(event_id for side in sides for event_id in side.delivered)
+    queues, why_unknown = read_queues(recorded)
+    if why_unknown:
+        return unknown(why_unknown)
+    counts = Counter(event_id for contents in queues for event_id in contents.delivered)
     if not counts:
         return unknown("no event was delivered, so nothing is proven")
     twice = [event_id for event_id, count in counts.items() if count > 1]
     if len(twice) > bound:
         return Finding.of("fail", len(twice), Fact(_What.EVENTS_TWICE, count=len(twice), ids=twice))
-    removed = sum(side.removed for side in sides)
+    removed = sum(contents.removed for contents in queues)
     summary = f"{len(counts)} events took effect once; {removed} duplicates arrived and were removed"
     return Finding("pass", len(twice), summary)
 
@@ -111,28 +112,28 @@ def events_in_order(recorded: Round, bound: float) -> Finding:
 
     Only the first delivery of an event counts: another checker counts the others.
     """
-    sides, why = read_queues(recorded)
-    if why:
-        return unknown(why)
-    if not any(side.delivered for side in sides):
+    queues, why_unknown = read_queues(recorded)
+    if why_unknown:
+        return unknown(why_unknown)
+    if not any(contents.delivered for contents in queues):
         return unknown("no event was delivered, so nothing is proven")
-    late = {side.queue: out_of_order(side.written, side.delivered) for side in sides}
+    late = {contents.queue: out_of_order(contents.written, contents.delivered) for contents in queues}
     count = sum(map(len, late.values()))
     if count > bound:
         facts = (Fact(_What.EVENTS_OUT_OF_ORDER, server=queue, count=len(ids), ids=ids) for queue, ids in late.items())
         return Finding.of("fail", count, *(fact for fact in facts if fact.count))
-    return Finding("pass", count, f"{sum(len(side.delivered) for side in sides)} events in order")
+    return Finding("pass", count, f"{sum(len(contents.delivered) for contents in queues)} events in order")
 
 
 def out_of_order(written: list[str], delivered: list[str]) -> list[str]:
     """Return events that arrived after one that was written later; other checkers judge unknown ids."""
-    place = {event_id: number for number, event_id in enumerate(written)}
-    known = [event_id for event_id in dict.fromkeys(delivered) if event_id in place]
-    highest, late = -1, []
+    position_by_id = {event_id: number for number, event_id in enumerate(written)}
+    known = [event_id for event_id in dict.fromkeys(delivered) if event_id in position_by_id]
+    latest_position, late = -1, []
     for event_id in known:
-        if place[event_id] < highest:
+        if position_by_id[event_id] < latest_position:
             late.append(event_id)
-        highest = max(highest, place[event_id])
+        latest_position = max(latest_position, position_by_id[event_id])
     return late
 
 
@@ -149,32 +150,34 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     For an event in flight at the fault, the time counts from the fault on: the formula is about the cost of a fault,
     and an experiment may have held the event back before.
     """
-    allowed = configured_outage_ms(recorded) if bound is None else bound
-    if allowed is None:
+    allowed_ms = configured_outage_ms(recorded) if bound is None else bound
+    if allowed_ms is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")
     operations = recorded.operations_on(EVENT_CLIENT)
     undelivered = [op for op in operations if op.outcome != "ok" and op.reason.startswith(UNDELIVERED_REASON_PREFIX)]
     if undelivered:
-        longest = max(_delay_ms(op, recorded.fault_at) for op in undelivered)
-        fact = _late_events_fact(undelivered, "had not arrived after", longest)
-        return Finding.of("fail" if longest > allowed else "unknown", longest, fact)
+        longest_ms = max(_delay_ms(op, recorded.fault_at) for op in undelivered)
+        fact = _late_events_fact(undelivered, "had not arrived after", longest_ms)
+        return Finding.of("fail" if longest_ms > allowed_ms else "unknown", longest_ms, fact)
     arrived = [op for op in operations if op.outcome == "ok"]
-    longest = max((_delay_ms(op, recorded.fault_at) for op in arrived), default=0.0)
-    if longest > allowed:
-        slow = [op for op in arrived if _delay_ms(op, recorded.fault_at) > allowed]
-        return Finding.of("fail", longest, _late_events_fact(slow, "took more than", allowed))
-    missing = [op for op in operations if op.outcome != "ok"]
-    if missing:
+    longest_ms = max((_delay_ms(op, recorded.fault_at) for op in arrived), default=0.0)
+    if longest_ms > allowed_ms:
+        slow = [op for op in arrived if _delay_ms(op, recorded.fault_at) > allowed_ms]
+        return Finding.of("fail", longest_ms, _late_events_fact(slow, "took more than", allowed_ms))
+    uncertain = [op for op in operations if op.outcome != "ok"]
+    if uncertain:
         return unknown(
-            f"{len(missing)} events may not have been triggered: {join_names([op.reason for op in missing])}"
+            f"{len(uncertain)} events may not have been triggered: {join_names([op.reason for op in uncertain])}"
         )
     if too_few_operations := why_too_few_operations(
         recorded, EVENT_CLIENT, _first_arrival_after_fault(arrived, recorded.fault_at)
     ):
         return unknown(too_few_operations)
-    median = sorted(_delay_ms(op, recorded.fault_at) for op in arrived)[len(arrived) // 2]
+    median_ms = sorted(_delay_ms(op, recorded.fault_at) for op in arrived)[len(arrived) // 2]
     return Finding(
-        "pass", longest, f"{len(arrived)} events arrived, the slowest after {longest:g} ms, median {median:g} ms"
+        "pass",
+        longest_ms,
+        f"{len(arrived)} events arrived, the slowest after {longest_ms:g} ms, median {median_ms:g} ms",
     )
 
 

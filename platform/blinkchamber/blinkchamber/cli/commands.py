@@ -5,7 +5,7 @@ The engine, which is the package `chaosblink`, loads `TASKS` through the entry p
 
 from __future__ import annotations
 
-from blinkchamber.cli import doctor, extended, set_up, suite_commands
+from blinkchamber.cli import doctor, exec_command, extended, load_command, set_up, suite_commands
 from blinkchamber.cli import platform_commands as platform
 from chaosblink.cli.help_page import CommandsByTask
 
@@ -21,13 +21,13 @@ TASKS: CommandsByTask = {
         platform.up: "Bring up a platform and wait until it is healthy.",
         platform.status: "Show address, role and health of every server.",
         platform.logs: "Print the last lines of a server's log.",
-        platform.execute: "Run a command where a server runs.",
+        exec_command.execute: "Run a command where a server runs.",
         platform.down: "Remove the platform with all its state.",
     },
     "Test BlinkChamber (`run` does, without --platform)": {
         suite_commands.hunt: "Search every stage of a failover for races.",
         suite_commands.soak: "Send thousands of events, mails or films during kills.",
-        suite_commands.load: "Simulate users, or find how many the platform can serve.",
+        load_command.load: "Simulate users, or find how many the platform can serve.",
         platform.restore_drill: "Restore every backup and compare it with the writes.",
         suite_commands.procedures: "Test the owner's commands on a cluster.",
     },

@@ -8,7 +8,7 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem
 
-from blinkchamber.local.target import local_platform_names, read_record
+from blinkchamber.local.state_folder import local_platform_names, read_platform_record
 from chaosblink.cli.completion import completions_among
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 
@@ -22,7 +22,7 @@ def platforms(_context: click.Context, _parameter: click.Parameter, begun: str) 
 def instances(context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return the names of the instances of platform `--name`; nothing if there is none."""
     try:
-        layout, _ = read_record(str(context.params.get("name") or DEFAULT_NAME))
+        layout, _ = read_platform_record(str(context.params.get("name") or DEFAULT_NAME))
     except (PlatformError, OSError, ValueError, KeyError):
         return []
     return completions_among([instance.name for instance in layout.instances()], begun)

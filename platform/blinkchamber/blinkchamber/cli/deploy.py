@@ -77,7 +77,8 @@ def install(
 ) -> None:
     """Install the platform and wait until every pod is ready."""
     from blinkchamber.cluster import upstream as products
-    from blinkchamber.cluster.release import Release, values_for_release
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release_values import values_for_release
 
     say = progress_printer()
     chosen = values_for_release(context, overrides, images or kind_images_file(context))
@@ -95,7 +96,8 @@ def install(
 @values_options
 def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, within: int) -> None:
     """Change values or images; all values given before stay, and so do TLS and the kinds of passwords."""
-    from blinkchamber.cluster.release import Release, values_for_release
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release_values import values_for_release
 
     chosen = values_for_release(context, overrides, images or kind_images_file(context), upgrade=True)
     Release(context, progress_printer()).upgrade(chosen, within)
@@ -110,9 +112,11 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
 
     A part stays if the given values enable it. No other value is changed, and all volumes are kept.
     """
-    from blinkchamber.chart.capacity import OPTIONAL_PARTS, size_with_all_parts, this_machine
+    from blinkchamber.chart.capacity import OPTIONAL_PARTS, size_with_all_parts
     from blinkchamber.chart.chart_values import with_chart_defaults
-    from blinkchamber.cluster.release import KIND, Release, values_for_release
+    from blinkchamber.chart.machine_resources import this_machine
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release_values import KIND, values_for_release
     from blinkchamber.components.identity import runs_real_zitadel
 
     if not is_kind_context(context):
@@ -120,19 +124,18 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
     say = progress_printer()
     release = Release(context, say)
     deployed = with_chart_defaults(release.chosen_values())
-    wanted = with_chart_defaults(
-        values_for_release(context, overrides, None)
-    )  # a new installation gets only the parts that fit
-    surplus = [part for part in OPTIONAL_PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
-    if not surplus:
+    # A new installation gets only the parts that fit.
+    wanted = with_chart_defaults(values_for_release(context, overrides, None))
+    parts_to_remove = [part for part in OPTIONAL_PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
+    if not parts_to_remove:
         say("every deployed part stays")
         return
     needed = size_with_all_parts(KIND, runs_real_zitadel(deployed))
     say(
-        f"removing {', '.join(surplus)} for the timed rounds: "
+        f"removing {', '.join(parts_to_remove)} for the timed rounds: "
         f"the complete stack needs {needed.cores:g} cores under load, and this machine has {this_machine().cores:g}"
     )
-    release.upgrade({part: {"enabled": False} for part in surplus}, within)
+    release.upgrade({part: {"enabled": False} for part in parts_to_remove}, within)
 
 
 @main.command()
@@ -164,7 +167,8 @@ def uninstall(context: str, purge: bool) -> None:
 @context_option
 def secrets(context: str) -> None:
     """Create missing namespaces, secrets and certificates, including those of the mail servers."""
-    from blinkchamber.cluster.release import Release, values_for_release
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release_values import values_for_release
 
     Release(context, progress_printer()).prepare(values_for_release(context, (), None))
 

@@ -88,18 +88,18 @@ def _overrides(
 
     `own_network` is false if a local platform must run on loopback addresses.
     """
-    from blinkchamber.chart import chart_values
-    from blinkchamber.local import network
+    from blinkchamber.chart import alert_webhook, chart_values, value_options
+    from blinkchamber.local import address_ranges
     from blinkchamber.local.layout import load_values
 
-    chosen = chart_values.from_options(files, sets, texts)
+    chosen = value_options.from_options(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
     local = os.environ.get(TARGET_VARIABLE, "local") == "local"
     # Refuse a webhook at `localhost` unless the Alertmanager shares this machine's network. Only root can give a
     # local server a network namespace of its own.
-    host = chart_values.webhook_host(load_values(overrides) if local else chart_values.with_chart_defaults(chosen))
-    if chart_values.is_localhost(host) and (not local or (os.geteuid() == 0 and own_network)):
-        instead = f"http://{network.next_host_address()}:PORT/" if local else "that of a Service"
+    host = alert_webhook.webhook_host(load_values(overrides) if local else chart_values.with_chart_defaults(chosen))
+    if alert_webhook.is_localhost(host) and (not local or (os.geteuid() == 0 and own_network)):
+        instead = f"http://{address_ranges.next_host_address()}:PORT/" if local else "that of a Service"
         raise PlatformError(
             f"ALERT_WEBHOOK: the Alertmanager has a network of its own, in which {host} is the Alertmanager; "
             f"let your program listen on every address, and use {instead}"

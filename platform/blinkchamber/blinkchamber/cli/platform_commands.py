@@ -1,14 +1,14 @@
 """Commands on a platform: bring it up, inspect it, stop and start servers, remove it.
 
-A platform is a BlinkChamber, made of local processes or installed in a cluster, and an instance is one of its
-servers. `delegate_to_cluster_and_exit` runs the same command in a pod and exits, if the platform is in a cluster.
+A platform is a BlinkChamber, made of local processes or installed in a cluster, and an instance is one of its servers.
+`overrides` are the user's --set and --values. Commands import what they need only when they run, so that the help
+appears quickly.
 """
 
 from __future__ import annotations
 
 import json
 import os
-import shlex
 import shutil
 import sys
 
@@ -16,13 +16,12 @@ import click
 
 from blinkchamber import creator
 from blinkchamber.cli.options import delegate_to_cluster_and_exit, instance_argument, platform_options, values_options
-from blinkchamber.cli.programs import exit_code_of
-from blinkchamber.local.target import LocalTarget, changeable_state_folder, platform_state_folder, refuse_while_held
+from blinkchamber.local.state_folder import changeable_state_folder, platform_state_folder, refuse_while_held
+from blinkchamber.local.target import LocalTarget
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import exclusive_use
-from chaosblink.system.locations import PLATFORM_FOLDER
 
 
 @click.command()
@@ -45,7 +44,8 @@ def up(
     name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False, all_parts: bool = False
 ) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
-    from blinkchamber.chart.capacity import this_machine, values_for_parts_fitting_memory
+    from blinkchamber.chart.capacity import values_for_parts_fitting_memory
+    from blinkchamber.chart.machine_resources import this_machine
     from blinkchamber.lifecycle import cluster_life
     from blinkchamber.lifecycle.platform_life import bring_up
 
@@ -76,8 +76,8 @@ def status(name: str, as_json: bool, within: float) -> None:
     from blinkchamber.lifecycle.status import render_status, survey
 
     delegate_to_cluster_and_exit(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
-    say = (lambda _: None) if as_json else progress_printer()
-    rows, gaps = survey(open_target(name), within, say)
+    report_progress = (lambda _: None) if as_json else progress_printer()
+    rows, gaps = survey(open_target(name), within, report_progress)
     click.echo(
         json.dumps({"instances": rows, "not_redundant": gaps}, indent=1) if as_json else render_status(rows, gaps)
     )
@@ -101,7 +101,7 @@ def watch_live(name: str, seconds: float | None) -> None:
 def down(name: str) -> None:
     """Remove the platform with its processes, network and state, even if it is half dead."""
     from blinkchamber.lifecycle import cluster_life
-    from blinkchamber.local.bring_up import down as remove
+    from blinkchamber.local.tear_down import down as remove
 
     cluster = cluster_life.selected_cluster(name)
     this_job = creator.current()  # set only in CI, where a job must not remove another job's platform
@@ -124,7 +124,7 @@ def down(name: str) -> None:
 def logs(name: str, instance: str, lines: int) -> None:
     """Print an instance's last log lines."""
     target = open_target(name)
-    click.echo("\n".join(target.log(_instance_named(target, instance)).splitlines()[-lines:]))
+    click.echo("\n".join(target.log(instance_named(target, instance)).splitlines()[-lines:]))
 
 
 @click.command()
@@ -132,8 +132,8 @@ def logs(name: str, instance: str, lines: int) -> None:
 @instance_argument
 def stop(name: str, instance: str) -> None:
     """Shut one instance down and keep it down until `start`."""
-    target = _open_local_target(name, f"{instance} cannot be kept down alone: scale its workload instead")
-    target.stop(_instance_named(target, instance))
+    target = open_local_target(name, f"{instance} cannot be kept down alone: scale its workload instead")
+    target.stop(instance_named(target, instance))
 
 
 @click.command()
@@ -141,68 +141,11 @@ def stop(name: str, instance: str) -> None:
 @instance_argument
 def start(name: str, instance: str) -> None:
     """Start a stopped instance."""
-    target = _open_local_target(name, f"in a cluster, only the kubelet can start {instance}")
-    target.start(_instance_named(target, instance))
+    target = open_local_target(name, f"in a cluster, only the kubelet can start {instance}")
+    target.start(instance_named(target, instance))
 
 
-class CommandWrapper(click.Command):
-    """A command that runs another one: all options after the other command's name belong to that."""
-
-    def parse_args(self, context: click.Context, words: list[str]) -> list[str]:
-        """Let click parse only the options before that name; as with kubectl, `--` may precede it."""
-        rest = list(words)
-        own_options: list[str] = []
-        instance: list[str] = []
-        while rest:
-            if instance and not rest[0].startswith("-"):
-                break  # the other command begins
-            word = rest.pop(0)
-            if word == "--" and instance:
-                break
-            if not word.startswith("-"):
-                instance = [word]
-            elif word != "--":
-                own_options.append(word)
-                value_follows = "=" not in word and word not in context.help_option_names
-                if rest and value_follows:
-                    own_options.append(rest.pop(0))
-        return super().parse_args(context, [*own_options, "--", *instance, *rest] if instance else own_options)
-
-
-@click.command(name="exec", cls=CommandWrapper)
-@platform_options
-@instance_argument
-@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
-    """Run a command where an instance runs: chaosblink exec vault-0 vault status.
-
-    `vault`, `psql` and `redis-cli` connect to the instance's own server and log in.
-    """
-    target = _open_local_target(
-        name, f"in a cluster, use kubectl: kubectl exec -n NAMESPACE {instance} -- {shlex.join(command)}"
-    )
-    server = _instance_named(target, instance)
-    command_line, variables = target.inside(server, list(command))
-    shell = ["sh", "-c", 'exec "$@"', "sh"]  # it reports a missing program
-    sys.exit(exit_code_of([*shell, *command_line], variables | _client_variables(server, variables)))
-
-
-SQL_USERS = {"postgresql": "postgres", "pgpool": "pgpool"}
-"""Users whose passwords a server keeps in a file of its own."""
-
-
-def _client_variables(instance: Instance, variables: dict[str, str]) -> dict[str, str]:
-    """Return the variables that lead `psql` and `redis-cli` to the instance; none is a secret."""
-    if user := SQL_USERS.get(instance.component):
-        libpq = {"PGHOST": instance.address, "PGPORT": str(instance.port), "PGUSER": user, "PGDATABASE": "postgres"}
-        return {**libpq, "PGPASSFILE": f"{variables['DATA']}/pgpass"}
-    if instance.component in ("redis", "sentinel"):
-        program = shutil.which("redis-cli", path=variables["PATH"]) or "redis-cli"
-        return {"REDIS_CLI": program, "PATH": f"{PLATFORM_FOLDER}/local/clients{os.pathsep}{variables['PATH']}"}
-    return {}
-
-
-def _open_local_target(name: str, advice_for_cluster: str) -> LocalTarget:
+def open_local_target(name: str, advice_for_cluster: str) -> LocalTarget:
     """Return a local platform; PlatformError with what to do in a cluster."""
     target = open_target(name)
     if not isinstance(target, LocalTarget):
@@ -210,7 +153,8 @@ def _open_local_target(name: str, advice_for_cluster: str) -> LocalTarget:
     return target
 
 
-def _instance_named(target: Target, name: str) -> Instance:
+def instance_named(target: Target, name: str) -> Instance:
+    """Return a platform's instance by its name; PlatformError lists the names if there is none."""
     by_name = {each.name: each for each in target.instances()}
     if name not in by_name:
         raise PlatformError(f"no instance {name!r}; there are {', '.join(by_name)}")
@@ -248,8 +192,8 @@ def switchover(name: str, component: str) -> None:
 
     selector = leader_of(component)
     delegate_to_cluster_and_exit(name, "switchover", component)
-    old, new, took = switch_over(open_target(name), selector)
-    click.echo(f"{new} leads after {took:.1f} s; {old} follows it")
+    old_leader, new_leader, took_s = switch_over(open_target(name), selector)
+    click.echo(f"{new_leader} leads after {took_s:.1f} s; {old_leader} follows it")
 
 
 @click.command()

@@ -39,8 +39,8 @@ def set_up(namespace: str, file: Path | None, yes: bool) -> None:
     corrections = read_corrections(file)
     api = connect(DEFAULT_NAME)
     servers = ServerSetUp(api, namespace, corrections, tell, own_cluster=False)
-    if changes := servers.changes():
+    if changes := servers.planned_changes():
         tell("\n".join([f"This creates in cluster {api.cluster}:", *(f"  {line}" for line in changes)]))
         if not yes and not (sys.stdin.isatty() and click.confirm("Create these?", err=True)):
             raise PlatformError("nothing was changed; --yes creates these")
-    click.echo(as_yaml(servers.platform()), nl=False)
+    click.echo(as_yaml(servers.create_accounts_and_describe()), nl=False)

@@ -1,7 +1,7 @@
 """`chaosblink watch`: shows roles and login success live while a person tries the platform.
 
-Three tasks run side by side: one asks every server for its role, one logs a user in each second, and one shows the
-`Board` on which the other two record their results.
+Three tasks run side by side: one asks every server (instance) for its role, one logs a user in each second, and one
+shows the `Board` on which the other two record their results.
 """
 
 from __future__ import annotations
@@ -9,22 +9,18 @@ from __future__ import annotations
 import asyncio
 import signal
 import time
-from collections import deque
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from itertools import cycle
-from statistics import median
 
 import aiohttp
 from rich.console import Console
 from rich.live import Live
-from rich.table import Table
 
+from blinkchamber.cli.watch_board import Board
 from blinkchamber.clients.routes import login_route
 from chaosblink.clients.connections import Attempt, rotate_addresses
-from chaosblink.components import LEADER_ROLES
-from chaosblink.history import Event
 from chaosblink.observer.watches import RolePollers
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed, Tokens
@@ -38,84 +34,8 @@ ROLE_TIMEOUT_S = 1.0
 """Seconds to wait for a server to tell its role."""
 LOGIN_EVERY_S = 1.0
 LOGIN_DEADLINE_S = 5.0
-LOGINS_KEPT = 60
-"""The number of logins on the board, which is one minute of them."""
 SUMMARY_EVERY_S = 10.0
 """Seconds between summaries of the logins, if the output is a pipe."""
-
-
-@dataclass(slots=True)
-class Board:
-    """The state of every instance and the last minute of logins; `say` receives each change as one line."""
-
-    say: Callable[[str], None]
-    roles: dict[str, str] = field(default_factory=dict)
-    since: dict[str, float] = field(default_factory=dict)
-    """When each instance has taken its role, by the monotonic clock."""
-    views: dict[str, dict[str, str]] = field(default_factory=dict)
-    """For each instance, such as a proxy or a Sentinel, the leader that it sees of each group of servers."""
-    logins: deque[tuple[bool, float, str]] = field(default_factory=lambda: deque(maxlen=LOGINS_KEPT))
-    """For each login: whether it succeeded, its milliseconds, and why it failed."""
-
-    def event(self, event: Event) -> None:
-        """Record a role or a view from the observer, and report it if it changed."""
-        name = str(event.data["instance"])
-        if event.kind == "view":
-            self._view(name, str(event.data["of"]), str(event.data["sees"]))
-            return
-        role = str(event.data["role"]) or "no answer"
-        before = self.roles.get(name)
-        if role != before:
-            self.roles[name], self.since[name] = role, time.monotonic()
-            self.say(f"{name} {role}" if before is None else f"{name} {before} -> {role}")
-
-    def _view(self, name: str, group: str, leader: str) -> None:
-        seen = self.views.setdefault(name, {})
-        before = seen.get(group)
-        seen[group] = leader or "none"
-        if before not in (None, seen[group]) and leader != name:
-            self.say(f"{name} now sees {seen[group]} as the leader of {group}")
-
-    def login(self, ok: bool, ms: float, why: str) -> None:
-        """Record a finished login, and report a failure and the first success after one."""
-        recovered = ok and bool(self.logins) and not self.logins[-1][0]
-        self.logins.append((ok, ms, why))
-        if not ok:
-            self.say(f"login FAILED after {ms:.0f} ms: {why}")
-        elif recovered:
-            self.say(f"logins succeed again ({ms:.0f} ms)")
-
-    def summary(self) -> str:
-        """Return the last minute of logins in one line."""
-        if not self.logins:
-            return "no login has ended yet"
-        good = [ms for ok, ms, _ in self.logins if ok]
-        middle = f", median {median(good):.0f} ms" if good else ""
-        bad = [why for ok, _, why in self.logins if not ok]
-        last = f", last failure {bad[-1]}" if bad else ""
-        return f"logins: {len(good)} of the last {len(self.logins)} succeeded{middle}{last}"
-
-    def table(self) -> Table:
-        """Return the board as a table for a terminal."""
-        table = Table(box=None, pad_edge=False, caption=self.summary(), caption_justify="left")
-        for heading in ("instance", "role", "for", "sees as leader"):
-            table.add_column(heading, justify="right" if heading == "for" else "left", min_width=9)
-        for name, role in self.roles.items():
-            seen = self.views.get(name, {})
-            leaders = {f"{group}: {leader}" if len(seen) > 1 else leader for group, leader in seen.items()}
-            others = sorted(leaders - {name})
-            age = f"{time.monotonic() - self.since[name]:.0f} s"
-            table.add_row(name, f"[{_colour(role)}]{role}[/]", age, ", ".join(others))
-        return table
-
-
-UNHEALTHY_ROLES = ("no answer", "sealed", "waiting")
-
-
-def _colour(role: str) -> str:
-    if role in UNHEALTHY_ROLES:
-        return "red"
-    return "bold green" if role in LEADER_ROLES else "default"
 
 
 def watch(target: Target, seconds: float | None, console: Console) -> None:
@@ -126,17 +46,17 @@ def watch(target: Target, seconds: float | None, console: Console) -> None:
 async def _watch(target: Target, seconds: float | None, console: Console) -> None:
     stopping = asyncio.Event()
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, stopping.set)
+    for signal_number in (signal.SIGINT, signal.SIGTERM):
+        loop.add_signal_handler(signal_number, stopping.set)
     live = is_live(console)
     board = Board(say=(lambda _: None) if live else _line_printer(console))
     # show all instances from the start in the platform's order, even those that have not answered yet
     if live:
         board.roles = {instance.name: "asked" for instance in target.instances()}
-        board.since = dict.fromkeys(board.roles, time.monotonic())
-    roles = _role_observer(target, board)
+        board.role_since = dict.fromkeys(board.roles, time.monotonic())
+    observer = _role_observer(target, board)
     show = _refresh_table_forever(board, console) if live else _print_summaries(board)
-    tasks = [asyncio.ensure_future(job) for job in (roles.run(), _log_in_forever(target, board), show)]
+    tasks = [asyncio.ensure_future(job) for job in (observer.run(), _log_in_forever(target, board), show)]
     ended = asyncio.ensure_future(stopping.wait())
     try:
         done, _ = await asyncio.wait({ended, *tasks}, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
@@ -185,7 +105,7 @@ async def _time_login(log_one_in: Callable[[], Awaitable[Tokens]], attempt: Atte
         why = f"{attempt.step or 'connect'}:deadline"
     except (aiohttp.ClientError, OSError) as error:
         why = f"{attempt.step or 'connect'}:{type(error).__name__}"
-    board.login(ok, (time.monotonic() - began) * 1000, why)
+    board.record_login(ok, (time.monotonic() - began) * 1000, why)
 
 
 async def _refresh_table_forever(board: Board, console: Console) -> None:

@@ -1,32 +1,27 @@
-"""The clients that send and read mail during a round, and the final read of the mailboxes.
+"""The test clients that send and read mail during a round, and the final read of the mailboxes.
 
 Clients connect to a front, which is nginx before Postfix, Dovecot and the webmail. Each mail carries its id and a
 checksum in a header, so the final read can tell lost, duplicated and changed mails.
 
-A `Path` is the engine's name for one kind of client: the engine calls `operate` for each operation (an `Attempt`),
-and `verdict` if that fails or passes its deadline.
+The engine calls `operate` for each operation (an `Attempt`), and `verdict` if that fails or passes its deadline.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 import http.client
 import imaplib
 import itertools
-import random
-import re
 import smtplib
 import ssl
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from email.message import EmailMessage
-from email.policy import SMTP
 from pathlib import Path as File
 from typing import Any
 
+from blinkchamber.clients.mail_format import ID_HEADER, compose_mail, id_checked_against_digest, id_in_header
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components.mail import HOST
 from chaosblink.clients.connections import Attempt, Path, Refused, rotate_addresses
@@ -44,59 +39,17 @@ USER_COUNT = 8
 """The number of users who exchange mail in a run; a final read logs in to each of their mailboxes."""
 MAX_IN_FLIGHT = 64
 """The limit on operations in flight, which is more than become due within one deadline."""
-ID_HEADER = "X-Chaos"
-"""First header of a mail, `run id digest`; the digest covers everything after it."""
-ID_HEADER_PATTERN = re.compile(rf"^{ID_HEADER}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
-"""Finds that header, and captures the id and the digest."""
 SEND_OP = "send"
 """The history's name for sending a mail."""
 READ_WITHIN_S = 20.0
 """Seconds for one IMAP command of the final read."""
 CLIENT_HOST_NAME = "client.test"
 """The client's host name; without it, smtplib would query DNS."""
-MAX_ATTACHMENT_BYTES = 1_000_000
-"""The maximum size of an attachment in bytes."""
-SUBJECTS = (
-    "Quarterly report",
-    "Über die Brücke",
-    "Привет из Риги",
-    "会議の議事録",
-    "تقرير الاجتماع",
-    "🎬 the film is ready",
-)
 
 
 def mail_tls_context(ca_file: str) -> tls.ReloadingContext:
     """Return a context for the fronts; OSError or SSLError when the file cannot be used."""
     return tls.context_trusting(ca_file, HOST, tls.CHEAP_CURVE)
-
-
-def compose_mail(run: str, mail_id: str, sender: str, recipient: str) -> bytes:
-    """Return a mail with an attachment, starting at `ID_HEADER`. Most have a few kilobytes, some a megabyte."""
-    rng = random.Random(mail_id)
-    mail = EmailMessage(policy=SMTP)
-    mail["From"], mail["To"] = sender, recipient
-    mail["Subject"] = f"{rng.choice(SUBJECTS)} ({mail_id})"
-    mail["Message-ID"] = f"<{mail_id}@{run}.test>"
-    mail.set_content(f"{rng.choice(SUBJECTS)}\n.\nA line with a single dot ends no mail.\n")
-    size = min(int(rng.lognormvariate(8.5, 1.2)), MAX_ATTACHMENT_BYTES)
-    mail.add_attachment(rng.randbytes(size), "application", "octet-stream", filename=f"{rng.choice(SUBJECTS)}.bin")
-    content = mail.as_bytes()
-    return f"{ID_HEADER}: {run} {mail_id} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
-
-
-def id_in_header(received: bytes) -> str:
-    """Return the id of a mail; its headers are enough."""
-    mail_id, _digest = ID_HEADER_PATTERN.findall(received)[0]
-    return mail_id.decode()
-
-
-def id_checked_against_digest(received: bytes) -> str:
-    """Return the id of a delivered mail. A changed mail gets another id, so that the original counts as missing."""
-    content = ID_HEADER_PATTERN.split(received, maxsplit=1)[-1]
-    _id, digest = ID_HEADER_PATTERN.findall(received)[0]
-    is_unchanged = hashlib.sha256(content).hexdigest() == digest.decode()
-    return id_in_header(received) + ("" if is_unchanged else " (changed)")
 
 
 class MailPath(Path):
@@ -109,27 +62,30 @@ class MailPath(Path):
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to the fronts or the path is unknown."""
         operations: dict[str, Callable[[Attempt, list[str]], None]] = {
-            "fresh": self._send,
-            "read": self._read,
-            "webmail": self._page,
+            "fresh": self._send_mail,
+            "read": self._open_mailbox,
+            "webmail": self._open_webmail,
         }
-        chosen = path.path.partition("/")[2]
-        if chosen not in operations:
+        operation_name = path.path.partition("/")[2]
+        if operation_name not in operations:
             raise ValueError(f"{path.path} is unknown; there are {', '.join(operations)}")
-        self.op = SEND_OP if chosen == "fresh" else "read"
+        self.op = SEND_OP if operation_name == "fresh" else "read"
         self._run = spec.run
         self._route = MailRoute.of(spec)
-        self._operation = operations[chosen]
-        self._context = mail_tls_context(self._route.ca_file)
-        self._fronts = rotate_addresses(self._route.address)  # yields all addresses, each time beginning with another
+        self._operation = operations[operation_name]
+        self._tls_context = mail_tls_context(self._route.ca_file)
+        # This yields all addresses, each time beginning with another.
+        self._front_rotations = rotate_addresses(self._route.address)
         self._password = read_secret_file(self._route.password_file)
-        self._people = itertools.cycle(mail_addresses(self._route))
-        self._sending = threading.Lock()  # keeps a thread from starting DATA while `verdict` decides
+        self._users = itertools.cycle(mail_addresses(self._route))
+        self._data_lock = threading.Lock()  # keeps a thread from starting DATA while `verdict` decides
         self._threads = ThreadPoolExecutor(MAX_IN_FLIGHT, initializer=raise_priority)
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
-        await asyncio.get_running_loop().run_in_executor(self._threads, self._operation, attempt, next(self._fronts))
+        await asyncio.get_running_loop().run_in_executor(
+            self._threads, self._operation, attempt, next(self._front_rotations)
+        )
 
     async def close(self) -> None:
         """Cancel the operations that have not started."""
@@ -137,44 +93,46 @@ class MailPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Call a failure before DATA certain and a later one unknown, and keep the thread from sending afterwards."""
-        with self._sending:
+        with self._data_lock:
             attempt.abort = attempt.abort or _mark_abandoned
             return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{failure_reason(error)}"
 
-    def _send(self, attempt: Attempt, fronts: list[str]) -> None:
-        sender = next(self._people)
-        recipient = next(self._people)
+    def _send_mail(self, attempt: Attempt, fronts: list[str]) -> None:
+        sender = next(self._users)
+        recipient = next(self._users)
         mail = compose_mail(self._run, attempt.id, sender, recipient)
-        connect = smtplib.SMTP_SSL(local_hostname=CLIENT_HOST_NAME, timeout=attempt.deadline_s, context=self._context)
-        with _try_each_proxy(fronts, lambda front: _connect_smtp(connect, front, self._route.submission)) as client:
+        unconnected = smtplib.SMTP_SSL(
+            local_hostname=CLIENT_HOST_NAME, timeout=attempt.deadline_s, context=self._tls_context
+        )
+        with _try_each_front(fronts, lambda front: _connect_smtp(unconnected, front, self._route.submission)) as client:
             _begin_step(attempt, "login")
             client.login(sender, self._password)
             _begin_step(attempt, "envelope")
             for code, answer in (client.mail(sender), client.rcpt(recipient)):
                 if code != 250:
                     raise smtplib.SMTPResponseException(code, answer)
-            with self._sending:
+            with self._data_lock:
                 _begin_step(attempt, "data")
                 attempt.sent = True
             code, answer = client.data(mail)
             if code != 250:
                 raise smtplib.SMTPResponseException(code, answer)
 
-    def _read(self, attempt: Attempt, fronts: list[str]) -> None:
+    def _open_mailbox(self, attempt: Attempt, fronts: list[str]) -> None:
         def connect(front: str) -> imaplib.IMAP4_SSL:
             port, timeout = self._route.imap, attempt.deadline_s
-            return imaplib.IMAP4_SSL(front, port, ssl_context=self._context, timeout=timeout)
+            return imaplib.IMAP4_SSL(front, port, ssl_context=self._tls_context, timeout=timeout)
 
-        with _try_each_proxy(fronts, connect) as client:
+        with _try_each_front(fronts, connect) as client:
             _begin_step(attempt, "login")
-            client.login(next(self._people), self._password)
+            client.login(next(self._users), self._password)
             _begin_step(attempt, "select")
             client.select(readonly=True)
 
-    def _page(self, attempt: Attempt, fronts: list[str]) -> None:
+    def _open_webmail(self, attempt: Attempt, fronts: list[str]) -> None:
         def ask(front: str) -> bytes:
             client = http.client.HTTPSConnection(
-                front, self._route.web, timeout=attempt.deadline_s, context=self._context
+                front, self._route.web, timeout=attempt.deadline_s, context=self._tls_context
             )
             try:
                 client.request("GET", "/", headers={"Host": HOST})
@@ -182,7 +140,7 @@ class MailPath(Path):
             finally:
                 client.close()
 
-        if b"_task=login" not in _try_each_proxy(fronts, ask):
+        if b"_task=login" not in _try_each_front(fronts, ask):
             raise Refused("no-login-page")
 
 
@@ -204,7 +162,7 @@ def _connect_smtp(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SM
     return client
 
 
-def _try_each_proxy(fronts: list[str], connect: Callable[[str], Any]) -> Any:
+def _try_each_front(fronts: list[str], connect: Callable[[str], Any]) -> Any:
     """Return the result from the first front that accepts the connection."""
     for front in fronts[:-1]:
         try:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import aiohttp
 import httpx
 
-from blinkchamber.clients import film as films
+from blinkchamber.clients.film import FILM, box_with_id, id_in_last_box
 from blinkchamber.components.videoapp import HOST
 from chaosblink.clients.connections import Attempt, rotate_addresses
 from chaosblink.clients.https import session
@@ -69,14 +69,15 @@ class VideoappPath:
         """ValueError when the spec has no route to the identity."""
         self._run = spec.run
         self._route = LoginRoute.of(spec)
-        self._source = films.FILM
-        self._context = self._route.trust()
-        self._addresses = rotate_addresses(self._route.address)  # yields all proxies, each time beginning with another
-        self._limit = path.connections
+        self._picture = FILM
+        self._tls_context = self._route.trust()
+        # This yields all proxies, each time beginning with another.
+        self._proxy_rotations = rotate_addresses(self._route.address)
+        self._connection_limit = path.connections
         self._http: aiohttp.ClientSession | None = None
-        self._numbers = count()
+        self._chunk_numbers = count()
         self._token = ""
-        self._created: set[int] = set()  # the numbers of the films that the application knows
+        self._created_films: set[int] = set()  # the numbers of the films that the application knows
         self._to_retry: list[Chunk] = []
         self._retrying: asyncio.Task[None] | None = None
 
@@ -86,7 +87,7 @@ class VideoappPath:
         while not self._token:
             with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
                 attempt = Attempt(id="", due=0, start=0, deadline_s=REQUEST_TIMEOUT_S)  # this login is not recorded
-                tokens = await log_in(self._route, self._addresses, self._context, person, attempt)
+                tokens = await log_in(self._route, self._proxy_rotations, self._tls_context, person, attempt)
                 self._token = tokens.access_token
         self._retrying = asyncio.create_task(self._retry_forever())
         with contextlib.suppress(Refusal, aiohttp.ClientError, OSError, TimeoutError):
@@ -96,11 +97,11 @@ class VideoappPath:
 
     async def operate(self, attempt: Attempt) -> None:
         """Store one chunk."""
-        number = next(self._numbers)
+        number = next(self._chunk_numbers)
         chunk = Chunk(number // CHUNKS_PER_FILM, number % CHUNKS_PER_FILM, attempt.id)
         attempt.sent = True
         try:
-            await self._store(chunk)
+            await self._upload(chunk)
         except BaseException:
             self._to_retry.append(chunk)
             raise
@@ -123,23 +124,23 @@ class VideoappPath:
             return "unknown", str(error)
         return "unknown", "deadline" if isinstance(error, TimeoutError) else type(error).__name__
 
-    async def _store(self, chunk: Chunk) -> None:
+    async def _upload(self, chunk: Chunk) -> None:
         """Upload a chunk, and first create its film if need be. Only a film's first chunk contains the picture."""
         if not self._token:
             raise Refusal("no-token")
         number, position, operation = chunk
         film = f"{film_id_prefix(self._run)}{number}"
-        if number not in self._created:
+        if number not in self._created_films:
             await self._request(
                 "PUT", f"/{film}", json.dumps({"title": FILM_TITLE, "chunks": CHUNKS_PER_FILM}).encode()
             )
-            self._created.add(number)
-        picture = self._source if position == 0 else b""
-        await self._request("PUT", f"/{film}/chunks/{position}", picture + films.box_with_id(operation))
+            self._created_films.add(number)
+        picture = self._picture if position == 0 else b""
+        await self._request("PUT", f"/{film}/chunks/{position}", picture + box_with_id(operation))
 
     async def _request(self, method: str, subpath: str, body: bytes = b"") -> bytes:
         if self._http is None:
-            self._http = session(self._addresses, self._context, limit=self._limit)
+            self._http = session(self._proxy_rotations, self._tls_context, limit=self._connection_limit)
         url = f"https://{HOST}:{self._route.port}/api/films{subpath}"
         headers = {"authorization": f"Bearer {self._token}"}
         async with self._http.request(method, url, data=body, headers=headers) as answer:
@@ -153,7 +154,7 @@ class VideoappPath:
             while self._to_retry:
                 try:
                     async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                        await self._store(self._to_retry[0])
+                        await self._upload(self._to_retry[0])
                 except (Refusal, aiohttp.ClientError, OSError, TimeoutError):
                     break
                 self._to_retry.pop(0)
@@ -176,13 +177,13 @@ class Uploads(Reader):
             client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(REQUEST_TIMEOUT_S)
 
             def converted() -> bool:
-                return not any(each["state"] == "waiting" for each in self._films(client))
+                return not any(film["state"] == "waiting" for film in self._list_films(client))
 
             with contextlib.suppress(Timeout):  # unconverted films then count as lost
                 until(converted, self._within_s, "all films are converted", every=1.0)
-            return [identity for each in self._films(client) for identity in _chunk_ids_of_film(client, each)]
+            return [chunk_id for film in self._list_films(client) for chunk_id in _chunk_ids_of_film(client, film)]
 
-    def _films(self, client: httpx.Client) -> list[dict]:
+    def _list_films(self, client: httpx.Client) -> list[dict]:
         """Return this run's films, from all pages of the application's list."""
         known, before = [], ""
         while page := client.get("/api/films", params={"before": before}).raise_for_status().json():
@@ -193,14 +194,14 @@ class Uploads(Reader):
 
 def _chunk_ids_of_film(client: httpx.Client, film: dict) -> list[str]:
     """Return the ids in the chunks of a film, once for each time that it was converted to a playable file."""
-    path = f"/api/films/{film['id']}"
-    times = 1
+    url_path = f"/api/films/{film['id']}"
+    conversions = 1  # the chunks of an incomplete film count once
     if len(film["stored"]) == film["chunks"]:
-        played = client.get(f"{path}/video")
+        played = client.get(f"{url_path}/video")
         is_playable = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == film["sha256"]
-        times = film["finished"] if is_playable else 0  # `finished` counts the conversions
-    chunks = [client.get(f"{path}/chunks/{number}").raise_for_status().content for number in film["stored"]]
-    return [identity for chunk in chunks if (identity := films.id_in_last_box(chunk))] * times
+        conversions = film["finished"] if is_playable else 0  # `finished` counts the conversions
+    chunks = [client.get(f"{url_path}/chunks/{number}").raise_for_status().content for number in film["stored"]]
+    return [chunk_id for chunk in chunks if (chunk_id := id_in_last_box(chunk))] * conversions
 
 
 class Films(PathKind):

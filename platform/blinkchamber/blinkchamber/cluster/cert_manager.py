@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster import generated
+from blinkchamber.cluster import generated, secret_catalogue
 from chaosblink.platforms.kubernetes.api import Api, Json
 
 API_PATH = "/apis/cert-manager.io/v1"
 ISSUER_SECRET = "vault-issuer"
 """A Secret in each namespace with certificates: its issuer's login to Vault and the CA that it trusts."""
-NAMESPACES = sorted({namespace for namespace, _, _ in generated.CERTIFICATES})
+NAMESPACES = sorted({namespace for namespace, _, _ in secret_catalogue.CERTIFICATES})
 
 
 def prepare_renewals(api: Api, authority: str) -> list[Json]:
@@ -29,7 +29,7 @@ def prepare_renewals(api: Api, authority: str) -> list[Json]:
         return []
     return [
         {"namespace": namespace, "name": name, "hosts": list(hosts)}
-        for namespace, name, hosts in generated.CERTIFICATES
+        for namespace, name, hosts in secret_catalogue.CERTIFICATES
     ]
 
 

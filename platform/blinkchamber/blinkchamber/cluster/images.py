@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from blinkchamber.chart import vault_program, zitadel_program
 from blinkchamber.chart.chart_values import with_chart_defaults
-from blinkchamber.cluster.release import values_for_release
+from blinkchamber.cluster.release_values import values_for_release
 
 
 def build_variables(

@@ -1,9 +1,7 @@
-"""Lists the servers of the Helm release in a cluster, and says which of its workloads and pods are ready.
+"""Lists the servers of BlinkChamber's Helm release in a cluster, and says which of its workloads and pods are ready.
 
-A server whose pod is missing is listed too, with an address that refuses connections, so that it shows as down.
-
-A component is one kind of server, such as `vault`. A `Member` is a server with its pod and its workload. A Redis set
-is a master with its replicas.
+A component is one kind of server, such as `vault`, and an `Instance` is one such server. A server whose pod is missing
+is listed too, with an address that refuses connections, so that it shows as down.
 """
 
 from __future__ import annotations
@@ -44,7 +42,7 @@ def platform_namespaces(api: Api) -> tuple[str, ...]:
 def _can_read(api: Api, namespace: str) -> bool:
     try:
         api.namespace(namespace)
-    except ApiUnavailable:
+    except ApiUnavailable:  # the API is unreachable, which says nothing about our rights
         raise
     except PlatformError:
         return False
@@ -52,7 +50,10 @@ def _can_read(api: Api, namespace: str) -> bool:
 
 
 class ReleaseListing(Listing):
-    """The release's servers. The list of workloads is reused for 2 s, and the API is asked only after a change."""
+    """Answers the base class's `_read` with each server, its pod and its workload (a `Member`).
+
+    It is called several times a second, so the lists come from caches that a watch keeps up to date.
+    """
 
     def __init__(self, api: Api) -> None:
         super().__init__(api)
@@ -68,24 +69,25 @@ class ReleaseListing(Listing):
         )
         pods = {pod["metadata"]["name"]: pod for pod in listed}
         for workload in self._workloads_in(namespace):
-            layout = layouts.layout_for(workload["spec"]["template"]["metadata"].get("labels", {}))
-            component = layout.component
-            if component not in DEFAULT_PORTS:
+            pod_labels = workload["spec"]["template"]["metadata"].get("labels", {})
+            pod_layout = layouts.layout_for(pod_labels)  # which component runs in which container
+            component = pod_layout.component
+            if component not in DEFAULT_PORTS:  # not a server that we test, such as Vault's injector
                 continue
             name = workload["metadata"]["name"]
             replicas = _replicas(workload)
             if workload["kind"] == "StatefulSet":
                 named_pods = [(f"{name}-{number}", pods.get(f"{name}-{number}")) for number in range(replicas)]
             else:
-                named_pods = _pods_of_deployment(name, layout, replicas, pods)
-            # A Redis server's ordinal is the number of its set. For all others, it is their position.
-            sets = self._redis_sets(namespace) if component == "redis" else replicas
+                named_pods = _pods_of_deployment(name, pod_layout, replicas, pods)
+            # A Redis server's ordinal is the number of its master. For all others, it is their position.
+            ordinal_count = self._redis_master_count(namespace) if component == "redis" else replicas
             for number, (pod_name, pod) in enumerate(named_pods):
-                instance = _instance(pod_name, layout, number % max(1, sets), pod)
-                yield Member(instance, namespace, pod, workload, layout.container)
+                instance = _instance(pod_name, pod_layout, number % max(1, ordinal_count), pod)
+                yield Member(instance, namespace, pod, workload, pod_layout.container)
 
-    def _redis_sets(self, namespace: str) -> int:
-        """Return the number of sets, one per master; further replicas are assigned to the sets in turn."""
+    def _redis_master_count(self, namespace: str) -> int:
+        """Return the number of Redis masters. Each leads a replication set, and the replicas join the sets in turn."""
         masters = [w for w in self._workloads_in(namespace) if w["metadata"]["name"] == "redis-master"]
         return _replicas(masters[0]) if masters else 1
 
@@ -111,7 +113,7 @@ def _replicas(workload: Json) -> int:
 def _pods_of_deployment(
     name: str, layout: PodLayout, replicas: int, pods: dict[str, Json]
 ) -> list[tuple[str, Json | None]]:
-    """Return its pods, except ended or terminating ones, and a placeholder name for each missing one."""
+    """Return the names and the objects of its live pods, and a placeholder name with None for each missing one."""
     present = sorted(
         pod_name
         for pod_name, pod in pods.items()
@@ -125,6 +127,7 @@ def _pods_of_deployment(
 
 
 def _instance(name: str, layout: PodLayout, ordinal: int, pod: Json | None) -> Instance:
+    """Return a server with the address, port and node of its pod, as far as it has them yet."""
     status: dict[str, Any] = (pod or {}).get("status") or {}
     spec: dict[str, Any] = (pod or {}).get("spec") or {}
     address = status.get("podIP") or REFUSING_ADDRESS

@@ -3,8 +3,8 @@
 `chaosblink allow` labels the namespaces and installs accounts, roles and an agent on each node, which injects the
 faults. Commands such as `run` and `status` then run in a pod, because only pods can reach the servers.
 
-"The suite" is BlinkChaos itself, and the engine is its package `chaosblink`. `options` are the command-line options
-that select the cluster, which messages repeat to the user.
+"The suite" is BlinkChaos itself. The objects come from the files in templates/. `cluster_options` are the command-line
+options that select the cluster, which messages repeat to the user.
 """
 
 from __future__ import annotations
@@ -83,8 +83,8 @@ def cluster_selection_options(name: str) -> str:
     """Return the options that select this cluster; in a pod of the suite, those of the user who started it."""
     if names.in_pod():
         return os.environ.get("CHAOSBLINK_OPTIONS", "")
-    kind = os.environ.get(TARGET_VARIABLE, "local")
-    options = [f"--target {kind}"]
+    target = os.environ.get(TARGET_VARIABLE, "local")
+    options = [f"--target {target}"]
     if name != DEFAULT_NAME:
         options.append(f"--name {name}")
     if context := os.environ.get(CONTEXT_VARIABLE):
@@ -92,29 +92,30 @@ def cluster_selection_options(name: str) -> str:
     return " ".join(options)
 
 
-def allow_chaos(api: Api, image: str, options: str, nightly: str, progress: Progress) -> None:
+def allow_chaos(api: Api, image: str, cluster_options: str, nightly_schedule: str, progress: Progress) -> None:
     """Label the platform's namespaces, install accounts, roles and agents, and wait until all agents are ready.
 
-    `nightly` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot continue.
+    `nightly_schedule` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot
+    continue.
     """
-    _, nodes = reserved_and_other_nodes(api)
-    tls, certificate = agent_certificates.as_secrets()
-    cluster = {"nodes": nodes, "platform_namespaces": platform_namespaces(api), "openshift": api.is_openshift()}
-    suite_namespace, *others = render_template("release", image=image, certificate=certificate, **cluster)
-    objects = [*tls, *others]
-    if nightly:
+    _suite_nodes, nodes = reserved_and_other_nodes(api)  # only the nodes of the servers need agents
+    agent_secrets, certificate = agent_certificates.as_secrets()
+    about_cluster = {"nodes": nodes, "platform_namespaces": platform_namespaces(api), "openshift": api.is_openshift()}
+    suite_namespace, *others = render_template("release", image=image, certificate=certificate, **about_cluster)
+    objects = [*agent_secrets, *others]
+    if nightly_schedule:
         objects += render_template(
-            "nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder="")
+            "nightly", schedule=nightly_schedule, **pod_variables(api, image, ["run"], cluster_options, folder="")
         )
     applier = Applier(api)
-    daemons = agent_placement.daemon_set(objects)
+    agents = agent_placement.daemon_set(objects)
     with all_or_nothing(api, objects, platform_namespaces(api)):  # undoes the changes after a failure
         for namespace in platform_namespaces(api):
             _label_for_chaos(api, namespace)
         applier.apply([suite_namespace])
-        applier.apply([each for each in objects if each is not daemons])
-        drop_refused_priority(api, daemons)  # its dry run needs the agents' account, which exists now
-        applier.apply([daemons])
+        applier.apply([each for each in objects if each is not agents])
+        drop_refused_priority(api, agents)  # its dry run needs the agents' account, which exists now
+        applier.apply([agents])
         allowing.until_agents_are_ready(api)
     progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(platform_namespaces(api))}; agents are ready")
 
@@ -159,31 +160,36 @@ class ReleaseJob(Job):
         self,
         api: Api,
         arguments: list[str],
-        options: str,
+        cluster_options: str,
         folder: str = "",
-        host: str = "",
-        workers: int = 0,
-        beside: str = "",
+        node_driver_address: str = "",
+        worker_count: int = 0,
+        share_node_with: str = "",
     ) -> None:
-        """`arguments` are those of `chaosblink`; `host` is the address of the driver of node faults.
+        """Create the Job, which runs `chaosblink` with these `arguments`. Empty or 0 means none for all options.
 
-        `workers` is the number of a run's worker pods, and `beside` the Job whose node this one must share.
+        `folder` names the run's folder on the suite's volume. The node driver is the process on a kind cluster's host
+        that breaks whole nodes. `worker_count` is the number of the run's Locust pods, and `share_node_with` the name
+        of a Job.
         """
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
         deployed = values.read_deployed(api)
         image = values.suite_image(deployed)
-        variables = {chart_names.NODE_DRIVER_VARIABLE: host}
-        if workers:
-            variables[WORKER_PODS_VARIABLE] = str(workers)
-        if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):
+        variables = {chart_names.NODE_DRIVER_VARIABLE: node_driver_address}
+        if worker_count:
+            variables[WORKER_PODS_VARIABLE] = str(worker_count)
+        if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):  # our caller prints the run's summary, so the pod must not
             variables[SUMMARY_FOLLOWS_VARIABLE] = "1"
-        pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
-        granted = []  # accounts and roles that exist only as long as the Job
+        pod_settings = pod_variables(api, image, arguments, cluster_options, folder) | {
+            "variables": variables,
+            "beside": share_node_with,
+        }
+        temporary_rights = []  # accounts and roles that exist only as long as the Job
         if arguments[0] == "conformance":
-            pod["account"] = chart_names.CONFORMANCE_ACCOUNT
-            granted = render_template("conformance", image=image, platform_namespaces=platform_namespaces(api))
+            pod_settings["account"] = chart_names.CONFORMANCE_ACCOUNT
+            temporary_rights = render_template("conformance", image=image, platform_namespaces=platform_namespaces(api))
         # The pod may not read Helm's Secrets, so it gets the release's values in a ConfigMap.
         Applier(api).apply([config_map(chart_names.VALUES_CONFIG_MAP, {"values.yaml": yaml.safe_dump(deployed)})])
-        super().__init__(
-            api, name, image, [*granted, *render_template("job", name=name, subject=subject.current_subject(), **pod)]
-        )
+        version_under_test = subject.current_subject()
+        job_objects = render_template("job", name=name, subject=version_under_test, **pod_settings)
+        super().__init__(api, name, image, [*temporary_rights, *job_objects])

@@ -1,26 +1,24 @@
-"""The `Target` of BlinkChamber's Helm release in a Kubernetes cluster.
+"""The `Target` of BlinkChamber's Helm release in a Kubernetes cluster: the engine's view of the platform under test.
 
-It is used on the user's machine, where values and secrets come from the API, and in the run's pod (`in_pod`), where
-they are mounted files. The edge is the HAProxy in front of all servers. On kind, a node driver on the cluster's host
-makes the faults of whole nodes.
+It is used in two places. On the user's machine it reads the release's values and secrets from the API. In the pod in
+which BlinkChaos runs the experiments (`in_pod()`), it reads them from mounted files.
 
-A `Target` is the engine's view of the platform under test; its base classes document the methods. `options` are the
-command-line options that select this cluster.
+The base classes list the pods and inject faults into them. This class adds what is particular to our chart. The edge is
+the HAProxy in front of all servers.
 """
 
 from __future__ import annotations
 
 import os
-import threading
 from collections.abc import Collection
 from functools import cached_property, lru_cache
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NamedTuple
 
 from blinkchamber.chart import capacity, chart_names
 from blinkchamber.chart.chart_names import HOST_FAULT_PREFIXES
 from blinkchamber.chart_target import ChartTarget
-from blinkchamber.cluster import values
+from blinkchamber.cluster import release_secrets, values
 from blinkchamber.cluster.release_listing import ReleaseListing, platform_namespaces
 from blinkchamber.cluster.release_suite import cluster_selection_options, require_chaos_allowed
 from chaosblink.components.tls import BY_ADDRESS_VARIABLE, TRUSTED_CA_VARIABLE
@@ -31,10 +29,17 @@ from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.names import in_pod
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, open_or_reuse
 from chaosblink.system import limits, text_files
-from chaosblink.system.state import state_root, write_private
+from chaosblink.system.state import state_root
 
 EDGE_PORTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
 """The edge's port for each service."""
+
+
+class PodIdentity(NamedTuple):
+    """A pod's name, and the UID that tells it from a later pod of that name."""
+
+    name: str
+    uid: str
 
 
 def cluster_state_folder(cluster: str) -> Path:
@@ -45,21 +50,22 @@ def cluster_state_folder(cluster: str) -> Path:
 def open_release(name: str) -> KubernetesTarget:
     """Return the platform in the named cluster; PlatformError if it does not exist or does not allow chaos."""
 
-    def guarded(api: Api) -> ReleaseTarget:
+    def make_target(api: Api) -> ReleaseTarget:
         _require_chaos_allowed_once(api)
         return ReleaseTarget(api, name, cluster_selection_options(name))
 
-    return open_or_reuse(name, guarded)
+    return open_or_reuse(name, make_target)  # connects to the cluster, and calls `make_target` with its API
 
 
-_require_chaos_allowed_once = lru_cache(maxsize=1)(require_chaos_allowed)
-"""Checks only once in a process that chaos is allowed, because every probe opens the platform anew."""
-_writing = threading.Lock()
+@lru_cache(maxsize=1)
+def _require_chaos_allowed_once(api: Api) -> None:
+    """Check only once in a process, because every probe opens the platform anew."""
+    require_chaos_allowed(api)
 
 
 @lru_cache(maxsize=1)
 def _copy_edge_configuration(api: Api, state: Path) -> None:
-    """Store a copy of the edge's configuration where the edge's component reads it."""
+    """Copy haproxy.cfg into the state folder, once in a process. The outage bounds are computed from its checks."""
     config_maps = api.ask("list configmaps in namespace ingress", f"{CORE}/namespaces/ingress/configmaps")["items"]
     texts = [one["data"]["haproxy.cfg"] for one in config_maps if "haproxy.cfg" in (one.get("data") or {})]
     if len(texts) == 1:  # otherwise the code that reads the copy reports that it is missing
@@ -68,29 +74,27 @@ def _copy_edge_configuration(api: Api, state: Path) -> None:
         text_files.write_text(file, texts[0])
 
 
-def _write_if_changed(path: Path, content: bytes) -> None:
-    """Write a private file only if it has changed, because threads that query servers read it at the same time."""
-    with _writing:
-        if not path.exists() or path.read_bytes() != content:
-            write_private(path, content)
-
-
 class ReleaseTarget(ChartTarget, KubernetesTarget):
     """The pods of the Helm release."""
 
+    _node_driver: Agent | None = None
+
     def __init__(self, api: Api, name: str, options: str) -> None:
+        """`options` are the command-line options that select this cluster, which messages repeat to the user."""
         state = names.VOLUME_PATH / "state" if in_pod() else cluster_state_folder(api.cluster)
-        state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        state.mkdir(mode=0o700, parents=True, exist_ok=True)  # in a pod, it is on the volume that outlives the run
         super().__init__(api, name, options, state, ReleaseListing(api))
         _copy_edge_configuration(api, state)
         if in_pod():
-            # These variables tell the clients how to check the servers' certificates.
+            # The test clients inherit these variables. They reach pods by addresses, which are in no certificate, and
+            # they use TLS towards the databases only if they are given a CA.
             os.environ[BY_ADDRESS_VARIABLE] = "yes"
             os.environ[TRUSTED_CA_VARIABLE] = (
                 str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
             )
 
     def facts(self) -> dict[str, Any]:
+        """Return what a run stores about the platform, with the version of Kubernetes before those of the servers."""
         facts = super().facts()
         return facts | {"versions": {"kubernetes": self.version(), **facts["versions"]}}
 
@@ -99,12 +103,13 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return super().versions(names) if in_pod() else {}
 
     def why_absent(self, component: str) -> str:
-        where = "kind" if chart_names.options_select_kind(self.options) else self.kind
+        """Return a sentence on why a component is not deployed."""
+        where = "kind" if self._is_kind_cluster else self.kind
         return capacity.why_absent(component, where, self.settings)
 
     def too_small(self, cores: int) -> str:
         """Return why an experiment that needs so many cores cannot run; empty if it can. Only kind is checked."""
-        fits = limits.physical_cores() >= cores or not chart_names.options_select_kind(self.options)
+        fits = limits.physical_cores() >= cores or not self._is_kind_cluster
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property
@@ -115,11 +120,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     @property
     def ca_file(self) -> Path:
         """PEM file of the platform's CA."""
-        if in_pod():
-            return names.mounted_file("ca", "ca.crt")
-        path = self.state / "ca.crt"
-        _write_if_changed(path, self.api.config_map(names.NAMESPACE, chart_names.CA_CONFIG_MAP)["ca.crt"].encode())
-        return path
+        return release_secrets.ca_file(self.api, self.state)
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -127,35 +128,24 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return platform_namespaces(self.api)
 
     def endpoint(self, name: str) -> tuple[str, int]:
+        """Return the address and the port at which clients reach a service through the edge."""
         if name not in EDGE_PORTS:
             raise PlatformError(f"no endpoint {name!r}; there are {', '.join(EDGE_PORTS)}")
-        return self._edge, EDGE_PORTS[name]
+        return self._edge_address, EDGE_PORTS[name]
 
     def secret(self, name: str) -> str:
-        """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
-        if in_pod() and not names.POD_MOUNTS_FOLDER.joinpath("secrets", name).exists():
-            content = self.api.secret(*chart_names.VAULT_INIT_SECRET).get(name) or self.every_secret().get(name, b"")
-            return content.decode().strip() or self._raise_no_secret(name)
+        """Return a password or key by its file name; PlatformError if there is none."""
+        if in_pod() and not release_secrets.is_mounted(name):
+            return release_secrets.read_without_file(self.api, name)
         return self.secret_file(name).read_text().strip()
 
     def secret_file(self, name: str) -> Path:
-        if in_pod():
-            return names.mounted_file("secrets", name)
-        secrets = self.api.secret(names.NAMESPACE, chart_names.PASSWORDS_SECRET)
-        if name not in secrets:
-            self._raise_no_secret(name)
-        path = self.state / "secrets" / name
-        path.parent.mkdir(mode=0o700, exist_ok=True)
-        _write_if_changed(path, secrets[name])
-        return path
+        """Return a private file with a password or key; PlatformError if there is none."""
+        return release_secrets.secret_file(self.api, self.state, name)
 
     def every_secret(self) -> dict[str, bytes]:
         """Return all the platform's secrets by file name; PlatformError without read access to every namespace."""
-        secrets: dict[str, bytes] = {}
-        for namespace in platform_namespaces(self.api):
-            secrets |= self.api.secret(namespace, chart_names.PASSWORDS_SECRET)
-        secrets |= self.api.secret(names.NAMESPACE, chart_names.PASSWORDS_SECRET)
-        return secrets | self.api.secret(*chart_names.VAULT_INIT_SECRET)
+        return release_secrets.read_all(self.api)
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""
@@ -163,7 +153,9 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def cannot(self, fault: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
-        if fault.startswith(HOST_FAULT_PREFIXES) and not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
+        needs_node_driver = fault.startswith(HOST_FAULT_PREFIXES)
+        has_node_driver = bool(os.environ.get(chart_names.NODE_DRIVER_VARIABLE))
+        if needs_node_driver and not has_node_driver:
             return f"{fault} needs a driver on a kind cluster's host: use chaosblink run --target kind there"
         if fault == "slow-disk":
             return f"{fault} needs a local platform"
@@ -171,34 +163,37 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
             return "a cluster's disks belong to their storage class: only a local platform can replace them"
         return "a kubelet restarts what is stopped" if fault == "stop" else ""
 
-    def host(self) -> Agent:
-        """Return the driver of node faults on this kind cluster's host; PlatformError if there is none."""
+    def node_driver(self) -> Agent:
+        """Return the client of the node driver; PlatformError if this run has none.
+
+        That is a process on a kind cluster's host, which breaks whole nodes and upgrades the release for us.
+        """
         address = os.environ.get(chart_names.NODE_DRIVER_VARIABLE)
         if not address:
             raise PlatformError("this run has no driver on a kind cluster's host")
-        no_node = ""  # the other agents are cached by the names of their nodes
-        if no_node not in self._agents:
-            self._agents[no_node] = Agent("this cluster's host", address, self.credentials())
-        return self._agents[no_node]
+        if self._node_driver is None:
+            self._node_driver = Agent("this cluster's host", address, self.credentials())
+        return self._node_driver
 
-    def account_token(self, namespace: str, account: str, pod: tuple[str, str] = ("", "")) -> str:
+    def account_token(self, namespace: str, account: str, bound_to: PodIdentity | None = None) -> str:
         """Return a new token of a service account, valid for ten minutes.
 
-        With `pod`, a name and UID, it is bound to that pod, like the tokens that its kubelet requests.
+        With `bound_to`, it is valid only as long as that pod exists, like the tokens that a kubelet requests.
         """
-        what = f"ask for a token of {namespace}/{account}"
-        body: dict[str, Any] = {"spec": {"expirationSeconds": 600}}
-        pod_name, uid = pod
-        if pod_name:
-            body["spec"]["boundObjectRef"] = {"apiVersion": "v1", "kind": "Pod", "name": pod_name, "uid": uid}
+        spec: dict[str, Any] = {"expirationSeconds": 600}
+        if bound_to:
+            spec["boundObjectRef"] = {"apiVersion": "v1", "kind": "Pod", "name": bound_to.name, "uid": bound_to.uid}
         path = f"{CORE}/namespaces/{namespace}/serviceaccounts/{account}/token"
-        return str(self.api.ask(what, path, "POST", body)["status"]["token"])
+        answer = self.api.ask(f"ask for a token of {namespace}/{account}", path, "POST", {"spec": spec})
+        return str(answer["status"]["token"])
 
-    def _raise_no_secret(self, name: str) -> NoReturn:
-        raise PlatformError(f"the platform has no secret {name!r} (Secret {chart_names.PASSWORDS_SECRET})")
+    @property
+    def _is_kind_cluster(self) -> bool:
+        """Whether the cluster was made by the tool kind, so that all its nodes share one machine."""
+        return chart_names.options_select_kind(self.options)
 
     @cached_property
-    def _edge(self) -> str:
+    def _edge_address(self) -> str:
         """The cluster IP of the edge's Service."""
         service = self.api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
         return str(service["spec"]["clusterIP"])

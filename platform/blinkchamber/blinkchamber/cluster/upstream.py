@@ -1,11 +1,13 @@
-"""`deploy-umbrella.sh install --upstream`: installs the makers' own Helm charts in place of our stand-ins.
+"""`deploy-umbrella.sh install --upstream`: installs the makers' own Helm charts in place of our chart's stand-ins.
 
-platform/upstream/releases.yaml pins each release, such as Vault, ZITADEL or Mailu. A `release` here is one of its
-entries.
+A `product`, such as Vault, ZITADEL or Mailu, is an entry of platform/upstream/releases.yaml, which pins its chart. Its
+optional keys are:
 
-The stand-ins are our own chart's versions of those products. An entry may say that it is installed `after` our
-release, which of our values it `replaces`, which custom resource `definitions` it needs, which further objects go
-`beside` it, and that it is `shared`: skipped if the cluster already has that API group.
+- `after`: it is installed after our own release, and not before.
+- `replaces`: the values that turn off our chart's version of it.
+- `definitions`: the URL of the custom resource definitions that it needs.
+- `beside`: a file of further objects that its chart lacks.
+- `shared`: an API group. A cluster that has this group has the product already.
 """
 
 from __future__ import annotations
@@ -46,9 +48,9 @@ def pinned_releases() -> list[dict[str, Any]]:
     return list(yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"])
 
 
-def values_of(release: dict[str, Any]) -> dict[str, Any]:
-    """Return our values for a release."""
-    return dict(yaml_files.read_yaml(UPSTREAM / release["values"]))
+def values_of(product: dict[str, Any]) -> dict[str, Any]:
+    """Return our values for a product."""
+    return dict(yaml_files.read_yaml(UPSTREAM / product["values"]))
 
 
 def values_without_stand_ins() -> dict[str, Any]:
@@ -57,50 +59,50 @@ def values_without_stand_ins() -> dict[str, Any]:
     Network policies are off too, because they select our pods by labels that third-party pods do not have.
     """
     chosen: dict[str, Any] = {"network": {"policies": False}}
-    for release in pinned_releases():
-        chosen = merge_as_helm(chosen, release.get("replaces", {}))
+    for product in pinned_releases():
+        chosen = merge_as_helm(chosen, product.get("replaces", {}))
     return chosen
 
 
-def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int, progress: Progress) -> None:
+def install_all(our_release: Release, chosen: Json, allow_chaos: bool, within_s: int, progress: Progress) -> None:
     """Install these products and our own release, then set up ZITADEL; after a failure, call it again to continue.
 
-    `chosen` are the values for our chart, `within` is in seconds for each release.
+    `chosen` are the values for our chart, `within_s` is in seconds for each release.
     """
-    context = platform.api.cluster
+    context = our_release.api.cluster
     if with_chart_defaults(chosen)["tls"]["everywhere"]:
         raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
-    if vault_product.volumes(platform.api):
+    if vault_product.volumes(our_release.api):
         raise PlatformError(
             f"{context} has the data of our chart's Vault, which Vault's own chart cannot unseal: "
             f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
         )
-    platform.prepare(chosen, allow_chaos)
-    install_products(context, after=False, within=within, progress=progress)
-    if platform.helm_status() == "deployed":
-        platform.upgrade(merge_keeping_nulls(values_without_stand_ins(), chosen), within)
+    our_release.prepare(chosen, allow_chaos)
+    install_products(context, after_ours=False, within_s=within_s, progress=progress)
+    if our_release.helm_status() == "deployed":
+        our_release.upgrade(merge_keeping_nulls(values_without_stand_ins(), chosen), within_s)
     else:
-        platform.install(merge_keeping_nulls(values_without_stand_ins(), chosen), allow_chaos, within)
-    install_products(context, after=True, within=within, progress=progress)
-    outcome = zitadel.set_up(platform.api, read_deployed(platform.api), within)
+        our_release.install(merge_keeping_nulls(values_without_stand_ins(), chosen), allow_chaos, within_s)
+    install_products(context, after_ours=True, within_s=within_s, progress=progress)
+    outcome = zitadel.set_up(our_release.api, read_deployed(our_release.api), within_s)
     progress(f"the suite's clients in ZITADEL: {outcome}")
 
 
-def install_products(context: str, after: bool, within: int, progress: Progress) -> None:
-    """Install or upgrade the products that come before or after our own release. `within` is in seconds for each."""
+def install_products(context: str, after_ours: bool, within_s: int, progress: Progress) -> None:
+    """Install or upgrade the products that come before or after our own release. `within_s` is in seconds for each."""
     api = api_for_context(context)
     # Compute the values of all products first, so that a missing one stops the installation at its start.
-    chosen = [(release, _values_for_cluster(api, release)) for release in pinned_releases()]
-    for release, values in chosen:
-        if bool(release.get("after")) is after:
-            if "definitions" in release:
-                _install_definitions(api, release["definitions"])
-            Applier(api).apply(_extra_objects(release))
-            outcome = _install_one(api, release, values, within)
-            progress(f"{release['name']} {release['version']} {outcome}")
+    products_with_values = [(product, _values_for_cluster(api, product)) for product in pinned_releases()]
+    for product, values in products_with_values:
+        if bool(product.get("after")) is after_ours:
+            if "definitions" in product:
+                _install_definitions(api, product["definitions"])
+            Applier(api).apply(_extra_objects(product))
+            outcome = _install_one(api, product, values, within_s)
+            progress(f"{product['name']} {product['version']} {outcome}")
 
 
-def uninstall(context: str, progress: Progress, within: int = 180) -> None:
+def uninstall(context: str, progress: Progress, within_s: int = 180) -> None:
     """Remove the products that `install_products` installed, except shared ones (cert-manager).
 
     Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
@@ -110,48 +112,48 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
         "items"
     ]
     installed = {(each["metadata"]["namespace"], each["metadata"]["labels"]["name"]) for each in revisions}
-    for release in pinned_releases():
-        if (release["namespace"], release["name"]) not in installed or "shared" in release:
+    for product in pinned_releases():
+        if (product["namespace"], product["name"]) not in installed or "shared" in product:
             continue
         try:
-            helm.Helm(context, release["namespace"], release["name"]).uninstall(within)
+            helm.Helm(context, product["namespace"], product["name"]).uninstall(within_s)
         except helm.HelmError as error:
-            raise PlatformError(f"uninstall of {release['name']} failed: {error!s:.300}") from None
-        Applier(api).remove([each for each in _extra_objects(release) if each["kind"] != "PersistentVolumeClaim"])
-        progress(f"{release['name']} removed")
+            raise PlatformError(f"uninstall of {product['name']} failed: {error!s:.300}") from None
+        Applier(api).remove([each for each in _extra_objects(product) if each["kind"] != "PersistentVolumeClaim"])
+        progress(f"{product['name']} removed")
 
 
-def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
+def _install_one(api: Api, product: Json, values: Json, within_s: int) -> str:
     """Install or upgrade one product, and return what was done."""
-    name = release["name"]
-    chart = release["chart"]
-    wait = release.get("wait", True)
-    options = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={RELEASE_SELECTOR}")
-    client = helm.Helm(api.cluster, release["namespace"], name)
+    name = product["name"]
+    chart = product["chart"]
+    wait = product.get("wait", True)
+    options = (f"--repo={product['repository']}", f"--version={product['version']}", f"--labels={RELEASE_SELECTOR}")
+    client = helm.Helm(api.cluster, product["namespace"], name)
     try:
-        status = client.status()
+        status = client.status()  # empty if it is not installed
         if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
-            client.uninstall(within)
+            client.uninstall(within_s)
             status = ""
-        if "shared" in release and status in ("", "deployed") and has_api_group(api, release["shared"]):
+        if "shared" in product and status in ("", "deployed") and has_api_group(api, product["shared"]):
             return "not installed: the cluster has one"
         if status:
-            client.upgrade(chart, values, within, *options, wait=wait)
+            client.upgrade(chart, values, within_s, *options, wait=wait)
         else:
-            client.install(chart, values, within, *options, "--create-namespace", wait=wait)
+            client.install(chart, values, within_s, *options, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
-            f"{name} {release['version']} from {release['repository']}: {error!s:.300}"
-            f"{_unready_pods_suffix(api, release)} "
+            f"{name} {product['version']} from {product['repository']}: {error!s:.300}"
+            f"{_unready_pods_suffix(api, product)} "
             "(--upstream needs the internet; without it the platform runs with stand-ins)"
         ) from None
     return "installed"
 
 
-def _unready_pods_suffix(api: Api, release: Json) -> str:
+def _unready_pods_suffix(api: Api, product: Json) -> str:
     """Return the end of an error message: why the pods in the release's namespace are not ready."""
     try:
-        pods = api.pods(release["namespace"])
+        pods = api.pods(product["namespace"])
     except PlatformError:
         return ""
     reasons = [
@@ -160,23 +162,21 @@ def _unready_pods_suffix(api: Api, release: Json) -> str:
     return f"; not ready: {'; '.join(reasons)}" if reasons else ""
 
 
-def _extra_objects(release: Json) -> list[Json]:
-    """Return the objects that belong to a release but not to its chart."""
-    return list(yaml_files.load_all(text_files.read_text(UPSTREAM / release["beside"]))) if "beside" in release else []
+def _extra_objects(product: Json) -> list[Json]:
+    """Return the objects that belong to a product but not to its chart."""
+    return list(yaml_files.load_all(text_files.read_text(UPSTREAM / product["beside"]))) if "beside" in product else []
 
 
-def _install_definitions(api: Api, address: str) -> None:
+def _install_definitions(api: Api, url: str) -> None:
     """Create the missing objects of a manifest, and wait until the API serves the kinds that it defines."""
     try:
-        text = httpx.get(address, follow_redirects=True, timeout=30).raise_for_status().text
+        text = httpx.get(url, follow_redirects=True, timeout=30).raise_for_status().text
     except httpx.HTTPError as error:
-        raise PlatformError(f"{address}: {one_line(error)} (--upstream needs the internet)") from None
+        raise PlatformError(f"{url}: {one_line(error)} (--upstream needs the internet)") from None
     wanted = [each for each in yaml_files.load_all(text) if each]
     Applier(api).apply([each for each in wanted if get_if_exists(api, each) is None])
     kinds = [each["spec"] for each in wanted if each["kind"] == CRD_KIND]
-    wait_or_fail(
-        lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5
-    )
+    wait_or_fail(lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{url} is in use", every=0.5)
 
 
 def _is_served(api: Api, definition: Json) -> bool:
@@ -185,12 +185,12 @@ def _is_served(api: Api, definition: Json) -> bool:
     return any(each["kind"] == definition["names"]["kind"] for each in resources)
 
 
-def _values_for_cluster(api: Api, release: Json) -> Json:
-    """Return our values for a release with those that depend on the cluster, and create the Secrets that they name."""
-    values = values_of(release)
-    if release["name"] == "zitadel":
+def _values_for_cluster(api: Api, product: Json) -> Json:
+    """Return our values for a product with those that depend on the cluster, and create the Secrets that they name."""
+    values = values_of(product)
+    if product["name"] == "zitadel":
         _create_zitadel_secrets(api)
-    if release["name"] == "mailu" and "subnet" not in values:
+    if product["name"] == "mailu" and "subnet" not in values:
         values["subnet"] = str(_pod_network(api))
     return values
 

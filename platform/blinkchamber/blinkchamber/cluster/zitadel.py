@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 from blinkchamber.chart import chart_names, zitadel_clients
-from blinkchamber.cluster import generated
+from blinkchamber.cluster import generated, secret_catalogue
 from blinkchamber.cluster.release_suite import render_template
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError
@@ -31,18 +31,18 @@ SET_UP_WITHIN_S = 900
 """Seconds for the whole set-up, whose steps have deadlines of their own."""
 
 
-def set_up(api: Api, values: Json, within: int) -> str:
+def set_up(api: Api, values: Json, within_s: int) -> str:
     """Create the suite's clients and users, and return what was done.
 
-    `values` are all values of our chart; `within` is the time in seconds for a pod to start.
+    `values` are all values of our chart; `within_s` is the time in seconds for a pod to start.
     """
     if not values["vault"]["setup"]["enabled"]:
         return "not created, because vault.setup.enabled is false: the suite cannot log in"
     try:
         request = _set_up_request(api, values)
-        secret = json.loads(_run_in_pod(api, values, request, within))
+        secret = json.loads(_run_in_pod(api, values, request, within_s))
         _store_in_secrets(api, secret)
-        _restart_servers(api, within)
+        _restart_servers(api, within_s)
     except PlatformError as error:
         raise PlatformError(f"ZITADEL's set-up failed: {error}; run the installation again to continue") from None
     return "ready, and a test user has logged in"
@@ -73,17 +73,17 @@ def _set_up_request(api: Api, values: Json) -> Json:
     return request | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
 
 
-def _run_in_pod(api: Api, values: Json, request: Json, within: int) -> str:
+def _run_in_pod(api: Api, values: Json, request: Json, within_s: int) -> str:
     """Run the set-up and return its output. Secrets travel through `exec`, which Kubernetes does not log."""
     name = f"zitadel-clients-{secrets.token_hex(3)}"
     image = {"image": suite_image(values), "policy": values["imagePullPolicy"], "logins": values["imagePullSecrets"]}
     objects = render_template(
-        "zitadel-setup", name=name, namespace=NAMESPACE, lifetime=within + SET_UP_WITHIN_S, **image
+        "zitadel-setup", name=name, namespace=NAMESPACE, lifetime=within_s + SET_UP_WITHIN_S, **image
     )
     applier = Applier(api)
     applier.apply(objects)
     try:
-        _until_ready(api, (NAMESPACE, name), lambda: listing.is_pod_ready(api.pod(NAMESPACE, name)), within)
+        _until_ready(api, NAMESPACE, name, lambda: listing.is_pod_ready(api.pod(NAMESPACE, name)), within_s)
         return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(request)}\n".encode(), SET_UP_WITHIN_S)
     finally:
         applier.remove(objects)
@@ -92,35 +92,36 @@ def _run_in_pod(api: Api, values: Json, request: Json, within: int) -> str:
 def _store_in_secrets(api: Api, secret: dict[str, str]) -> None:
     """Write ZITADEL's generated ids and secrets over the installer's placeholders, in every namespace."""
     files = zitadel_clients.secret_files(secret)
-    for namespace, names in generated.SECRETS_BY_NAMESPACE.items():
+    for namespace, names in secret_catalogue.SECRETS_BY_NAMESPACE.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in names}:
             generated.put_secret(api, namespace, chart_names.PASSWORDS_SECRET, wanted)
 
 
-def _restart_servers(api: Api, within: int) -> None:
+def _restart_servers(api: Api, within_s: int) -> None:
     """Restart the enabled servers that log users in, because they read the ids only at start."""
-    for name, server in generated.OPTIONAL_SERVERS.items():
+    for name, server in secret_catalogue.OPTIONAL_SERVERS.items():
         if "client-ids" in server["secrets"]:
-            _restart_stateful_set(api, (server["namespace"], name), within)
+            _restart_stateful_set(api, server["namespace"], name, within_s)
 
 
-def _restart_stateful_set(api: Api, place: tuple[str, str], within: int) -> None:
-    """Restart a StatefulSet, given as namespace and name, and wait for its pods."""
+def _restart_stateful_set(api: Api, namespace: str, name: str, within_s: int) -> None:
+    """Restart a StatefulSet, if it exists, and wait for its pods."""
     try:
-        changes.restart_workload(api, "StatefulSet", *place)
+        changes.restart_workload(api, "StatefulSet", namespace, name)
     except NotFound:
         return  # this server is not deployed
-    _until_ready(
-        api, place, lambda: listing.workload_status(changes.get_workload(api, "StatefulSet", *place)).whole, within
-    )
+
+    def all_pods_are_ready() -> bool:
+        return listing.workload_status(changes.get_workload(api, "StatefulSet", namespace, name)).whole
+
+    _until_ready(api, namespace, name, all_pods_are_ready, within_s)
 
 
-def _until_ready(api: Api, place: tuple[str, str], ready: Callable[[], Any], within: int) -> None:
-    """Wait until `ready`; PlatformError with the state of the pods that belong to `place` (namespace and name)."""
-    namespace, name = place
+def _until_ready(api: Api, namespace: str, name: str, ready: Callable[[], Any], within_s: int) -> None:
+    """Wait until `ready`; PlatformError with the state of the pods whose names begin with `name`."""
     try:
-        until(ready, within, name, every=0.5)
+        until(ready, within_s, name, every=0.5)
     except Timeout:
         pods = [pod for pod in api.pods(namespace) if pod["metadata"]["name"].startswith(name)]
         why = "; ".join(listing.why_not_ready(pod) for pod in pods if not listing.is_pod_ready(pod)) or "it has no pod"
-        raise PlatformError(f"{namespace}/{name} was not ready within {within} s ({why})") from None
+        raise PlatformError(f"{namespace}/{name} was not ready within {within_s} s ({why})") from None

@@ -1,12 +1,8 @@
-"""`Deployed`, the base class of BlinkChamber's components: a `Server` that our Helm chart deploys.
+"""`Deployed`, the base class of BlinkChamber's components. A component is one kind of server that our chart deploys.
 
-A local platform runs the chart's start scripts as plain processes. For that, a component declares its groups of
-instances, its secrets and the variables of its script. The values are those of the chart, and the edge is the HAProxy
-in front of all servers.
-
-A component is one kind of server, and an instance is one process of it. `Server`, the engine's base class, learns an
-instance's role by sending it the class's `question`. `working` lists the healthy roles, and `leading` is the
-leader's.
+The engine's base class `Server` learns the role of an instance (one process or pod) and judges redundancy. `Deployed`
+adds what a local platform needs to run the chart's start scripts as plain processes: the groups of instances, their
+secrets and the variables of the script. The edge is the HAProxy in front of all servers.
 """
 
 from __future__ import annotations
@@ -25,19 +21,19 @@ class InstanceGroup:
     """Instances that are started alike, named `stem`-0, `stem`-1 and so on."""
 
     stem: str
-    first: int = 0
+    first_octet: int = 0
     """The last octet of the first instance's address on a local platform; 0 takes any free one."""
-    replicas: str = ""
+    replicas_key: str = ""
     """Dotted key of the number of instances in the values; empty: the component's entry in `servers` has it."""
-    env: str = ""
+    env_key: str = ""
     """Dotted key of the environment in the values; empty: the entry in `servers` has it."""
     secrets: tuple[str, ...] = ()
     """Files that the start script finds in $SECRETS."""
     user: str = ""
     """System user the start script drops to when it starts as root; empty: the calling user."""
-    room: int = 10
-    """How many instances get consecutive addresses from `first` on; the octets of further ones are 100 higher."""
-    databases: str = ""
+    consecutive_addresses: int = 10
+    """How many instances get consecutive addresses from `first_octet` on; the octets of further ones are 100 higher."""
+    databases_key: str = ""
     """Dotted key of a list of databases in the values: it also gets their passwords (`NAME-password`)."""
 
 
@@ -63,7 +59,7 @@ class LocalPlan(Protocol):
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or those of one component, in order of name."""
 
-    def listed(self, component: str, stem: str = "") -> str:
+    def names_and_addresses(self, component: str, stem: str = "") -> str:
         """Return `name=address name=address` for the instances whose names start with `stem`."""
 
     def redis_set(self, number: int) -> list[Instance]:
@@ -103,6 +99,7 @@ class Deployed(Server):
     """Its clients' credentials: the name of the platform's secret for each key, such as `password`."""
 
     def __init_subclass__(cls) -> None:
+        """Give a component that declares no groups a single one, which runs as `nobody`."""
         super().__init_subclass__()
         cls.groups = cls.groups or (InstanceGroup(cls.name, user="nobody"),)
 
@@ -121,7 +118,10 @@ class Deployed(Server):
         return {instance.name: self.role(instance) for instance in self.instances()}
 
     def why_not_redundant(self, roles: dict[str, str]) -> str:
-        """Return why the component is not redundant with these roles; empty if it is."""
+        """Return why the component is not redundant with these roles; empty if it is.
+
+        `working` lists the healthy roles, and `leading` is the leader's, or empty if the component has no leader.
+        """
         problems = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
         leaders = [name for name, role in roles.items() if role == self.leading]
         if self.leading and len(leaders) != 1:

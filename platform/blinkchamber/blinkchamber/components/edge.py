@@ -32,7 +32,12 @@ class Edge(Deployed):
     port = 443
     groups = (
         InstanceGroup(
-            "edge", first=10, replicas="edge.replicaCount", env="edge.env", secrets=("redis-password",), user="haproxy"
+            "edge",
+            first_octet=10,
+            replicas_key="edge.replicaCount",
+            env_key="edge.env",
+            secrets=("redis-password",),
+            user="haproxy",
         ),
     )
     question = Http("/debug/healthz", HOST)
@@ -42,8 +47,8 @@ class Edge(Deployed):
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Return the start script's variables: its backends."""
         return {
-            **{name.upper(): layout.listed(name) for name in ("identity", "pgpool", "vault", "videoapp")},
-            "SENTINELS": layout.listed("sentinel"),
+            **{name.upper(): layout.names_and_addresses(name) for name in ("identity", "pgpool", "vault", "videoapp")},
+            "SENTINELS": layout.names_and_addresses("sentinel"),
             "REDIS_SET1": " ".join(f"{i.name}={i.address}" for i in layout.redis_set(1)),
             "EDGE_TLS_PORT": str(instance.port),
         }

@@ -32,17 +32,17 @@ class Eventrelay(Deployed):
     groups = (
         InstanceGroup(
             "eventrelay",
-            first=90,
-            replicas="eventrelay.replicaCount",
-            env="eventrelay.env",
+            first_octet=90,
+            replicas_key="eventrelay.replicaCount",
+            env_key="eventrelay.env",
             secrets=("zitadel-password", "redis-password"),
-            room=5,
+            consecutive_addresses=5,
         ),
         InstanceGroup(
             "eventconsumer",
-            first=95,
-            replicas="eventrelay.consumer.replicaCount",
-            env="eventrelay.env",
+            first_octet=95,
+            replicas_key="eventrelay.consumer.replicaCount",
+            env_key="eventrelay.env",
             secrets=("chaos-password", "redis-password"),
         ),
     )

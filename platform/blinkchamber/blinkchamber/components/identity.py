@@ -42,7 +42,7 @@ def is_stand_in(values: dict[str, Any]) -> bool:
 class Identity(server.Identity, Deployed):
     """The engine's class for an identity server, with what our chart adds."""
 
-    groups = (InstanceGroup("identity", first=20, replicas="zitadel.replicaCount", env="zitadel.env"),)
+    groups = (InstanceGroup("identity", first_octet=20, replicas_key="zitadel.replicaCount", env_key="zitadel.env"),)
     uses_edge = True
 
     @classmethod

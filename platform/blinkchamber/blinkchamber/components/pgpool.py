@@ -37,12 +37,12 @@ class Pgpool(Deployed):
     groups = (
         InstanceGroup(
             "pgpool",
-            first=50,
-            replicas="postgresql-ha.pgpool.replicaCount",
-            env="postgresql-ha.pgpool.env",
+            first_octet=50,
+            replicas_key="postgresql-ha.pgpool.replicaCount",
+            env_key="postgresql-ha.pgpool.env",
             secrets=PASSWORDS,
             user="postgres",
-            databases=DATABASES_KEY,
+            databases_key=DATABASES_KEY,
         ),
     )
     # Status and role of each backend from PgPool's own memory. SHOW POOL_NODES also has these columns, but logs in to
@@ -57,7 +57,7 @@ class Pgpool(Deployed):
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Tell the start script its backends, and the networks from which clients may log in."""
         return {
-            "BACKENDS": layout.listed("postgresql"),
+            "BACKENDS": layout.names_and_addresses("postgresql"),
             "ALLOWED_NETWORK": layout.network,
         }
 
@@ -91,7 +91,7 @@ class Pgpool(Deployed):
         """Return a line for each follower that hangs, which shows in the time of its last query to the primary."""
         primaries = [each for each in self._postgresql.instances() if self._postgresql.role(each) == "primary"]
         expected_sessions = {f"{instance.name}-follower": 1 for instance in self.instances()}
-        return [why for primary in primaries for why in self._postgresql.silent(primary, expected_sessions)]
+        return [why for primary in primaries for why in self._postgresql.missing_sessions(primary, expected_sessions)]
 
     def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
         """A connection as user `chaos`, through the edge or to one PgPool."""

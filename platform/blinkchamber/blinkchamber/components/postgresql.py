@@ -52,12 +52,12 @@ class Postgresql(server.Postgresql, Deployed):
     groups = (
         InstanceGroup(
             "postgresql",
-            first=40,
-            replicas="postgresql-ha.postgresql.replicaCount",
-            env="postgresql-ha.postgresql.env",
+            first_octet=40,
+            replicas_key="postgresql-ha.postgresql.replicaCount",
+            env_key="postgresql-ha.postgresql.env",
             secrets=(*PASSWORDS, "repmgr-password"),
             user="postgres",
-            databases=DATABASES_KEY,
+            databases_key=DATABASES_KEY,
         ),
     )
     settings: ClassVar = {"username": "chaos", "dbname": "chaos", "admin_dbname": "postgres", "standbys": "synchronous"}
@@ -88,18 +88,18 @@ class Postgresql(server.Postgresql, Deployed):
         for instance in self.instances():
             # Each repmgrd has a session on its own server, and one on the primary.
             repmgrds = len(roles) if roles[instance.name] == self.leading else 1
-            problems += self.silent(instance, {"repmgr": repmgrds, "guard": 1})
+            problems += self.missing_sessions(instance, {"repmgr": repmgrds, "guard": 1})
         return problems
 
-    def silent(self, instance: Instance, expected: dict[str, int]) -> list[str]:
+    def missing_sessions(self, instance: Instance, expected: dict[str, int]) -> list[str]:
         """Return a line for each application that has fewer recently active sessions on a server than `expected`."""
         try:
             with self.administrator(instance) as connection:
                 active_sessions = dict(connection.execute(ACTIVE_SESSIONS, (HUNG_AFTER_S,)).fetchall())
         except psycopg.Error:
             return []  # a server that does not answer is reported separately
-        silent = [name for name, number in expected.items() if active_sessions.get(name, 0) < number]
-        return [f"{instance.name} has not heard from its {name} for {HUNG_AFTER_S:g} s" for name in silent]
+        hung = [name for name, number in expected.items() if active_sessions.get(name, 0) < number]
+        return [f"{instance.name} has not heard from its {name} for {HUNG_AFTER_S:g} s" for name in hung]
 
     def bound(self) -> Bound:
         """Add the guard, which promotes if repmgrd cancelled its only election, and PgPool, which follows.

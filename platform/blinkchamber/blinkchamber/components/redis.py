@@ -35,17 +35,17 @@ class Redis(server.Redis, Deployed):
     groups = (
         InstanceGroup(
             "redis-master",
-            first=60,
-            replicas="redis.master.replicaCount",
-            env="redis.env",
+            first_octet=60,
+            replicas_key="redis.master.replicaCount",
+            env_key="redis.env",
             secrets=("redis-password",),
             user="redis",
         ),
         InstanceGroup(
             "redis-replica",
-            first=70,
-            replicas="redis.replica.replicaCount",
-            env="redis.env",
+            first_octet=70,
+            replicas_key="redis.replica.replicaCount",
+            env_key="redis.env",
             secrets=("redis-password",),
             user="redis",
         ),
@@ -65,7 +65,7 @@ class Redis(server.Redis, Deployed):
         return {
             "SET": str(set_number),
             "PEERS": " ".join(f"{peer.name}={peer.address}" for peer in layout.redis_set(set_number)),
-            "SENTINELS": layout.listed("sentinel"),
+            "SENTINELS": layout.names_and_addresses("sentinel"),
             "INITIAL_ROLE": "master" if instance.name.startswith("redis-master") else "replica",
         }
 
@@ -101,9 +101,9 @@ class Sentinel(server.Sentinel, Deployed):
     groups = (
         InstanceGroup(
             "sentinel",
-            first=80,
-            replicas="redis.sentinel.replicaCount",
-            env="redis.sentinel.env",
+            first_octet=80,
+            replicas_key="redis.sentinel.replicaCount",
+            env_key="redis.sentinel.env",
             secrets=("redis-password",),
             user="redis",
         ),

@@ -97,7 +97,7 @@ class Fileservice(Deployed):
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Tell the start script the controller of its volume; in a cluster it uses the cluster's storage."""
-        return {"VOLUME_SERVERS": layout.listed("volume")}
+        return {"VOLUME_SERVERS": layout.names_and_addresses("volume")}
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:

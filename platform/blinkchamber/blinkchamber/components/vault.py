@@ -40,7 +40,9 @@ class Vault(server.Vault, Deployed):
     """The Vault servers. The suite logs in with the AppRole `chaos`."""
 
     groups = (
-        InstanceGroup("vault", first=30, replicas="vault.server.ha.replicas", env="vault.env", secrets=("seal-key",)),
+        InstanceGroup(
+            "vault", first_octet=30, replicas_key="vault.server.ha.replicas", env_key="vault.env", secrets=("seal-key",)
+        ),
     )
     certificate = (HOST,)
     rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
@@ -72,9 +74,8 @@ class Vault(server.Vault, Deployed):
         )
         client.session.trust_env = False
         client.session.headers["Host"] = HOST
-        client.session.mount(
-            "https://", https.FixedHostnameAdapter(HOST)
-        )  # checks the certificate for HOST, not for the address
+        # This checks the certificate for HOST, not for the address.
+        client.session.mount("https://", https.FixedHostnameAdapter(HOST))
         return client
 
     def version(self) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from blinkchamber.conformance import job
+from blinkchamber.conformance import job, locks
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.lifecycle.platform_life import REDUNDANT_WITHIN_S
 from blinkchamber.lifecycle.status import survey
@@ -37,7 +37,7 @@ def conformance_step_or_none(
 def _run_suites(confirm: bool, progress: job.Progress, target: Target, run: Path) -> None:
     """Wait until the platform is redundant again, run the suites, and store their verdicts in the folder `run`."""
     progress("running the conformance suites")
-    with job.hold_shared(target):  # keeps chaos runs away
+    with locks.hold_shared(target):  # keeps chaos runs away
         _, gaps = survey(target, REDUNDANT_WITHIN_S, progress)  # why each component is not redundant
         if gaps:
             why = "; ".join(f"{component}: {gap}" for component, gap in gaps.items())

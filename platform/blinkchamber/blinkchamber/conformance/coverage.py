@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from blinkchamber.locations import CHART
 from chaosblink.judgement import promises
@@ -31,6 +32,13 @@ class Requirement:
     title: str
     suites: tuple[str, ...]
     components: tuple[str, ...] = ()
+
+
+class ConformanceTest(NamedTuple):
+    """A test function, and the targets on which it can run."""
+
+    name: str
+    targets: tuple[str, ...]
 
 
 REQUIREMENTS = (
@@ -85,7 +93,8 @@ def _row_cells(
     row: Requirement, root: Path, experiments: dict[str, Experiments], all_promises: list[promises.Promise]
 ) -> list[str]:
     """Return the cells of one requirement's row. `experiments` has those of each target."""
-    counts = [sum(conformance_tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
+    tests = [test for suite in row.suites for test in conformance_tests(root, suite)]
+    counts = [sum(target in test.targets for test in tests) for target in TARGETS]
     chosen = {
         target: [name for name, tags in experiments[target].items() if _is_about(row, tags)] for target in TARGETS
     }
@@ -116,26 +125,19 @@ def _experiments(root: Path, target: str) -> Experiments:
     return {name: tags for name, tags in tags_by_name.items() if foreign_tags.isdisjoint(tags)}
 
 
-class Tests(list[tuple[str, tuple[str, ...]]]):
-    """Names of test functions and the targets each can run on."""
-
-    def count(self, target: object) -> int:
-        """Return how many can run on a target."""
-        return sum(target in targets for _, targets in self)
-
-
-def conformance_tests(root: Path, suite: str) -> Tests:
+def conformance_tests(root: Path, suite: str) -> list[ConformanceTest]:
     """Return the conformance tests in one folder of `suites/`; parametrised ones count once."""
     folder = root / "suites" / suite
     pattern = "test_*.py" if suite in ("findings", "procedures") else "test_conformance*.py"
-    functions = Tests()
+    tests = []
     for path in sorted(folder.glob(pattern)):
         module = ast.parse(path.read_text())
         file_marks = [one.value for one in module.body if isinstance(one, ast.Assign) and _assigns_pytestmark(one)]
         for node in ast.walk(module):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name.startswith("test_"):
-                functions.append((f"{path.name}::{node.name}", _targets([*node.decorator_list, *file_marks])))
-    return functions
+                targets = _targets([*node.decorator_list, *file_marks])
+                tests.append(ConformanceTest(f"{path.name}::{node.name}", targets))
+    return tests
 
 
 def _assigns_pytestmark(assigned: ast.Assign) -> bool:

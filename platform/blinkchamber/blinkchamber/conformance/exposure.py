@@ -1,13 +1,12 @@
-"""Helps the tests in suites/ to look into a running BlinkChamber, and to find secrets where they must not be.
+"""Lets the tests in suites/ look into the servers (instances) of a running BlinkChamber.
 
-It runs short commands in instances, reads their processes' environments, and lists every form of the platform's
-secrets to search for. It also skips tests that do not apply to this platform.
+It runs short commands in them, and reads their secret files' names and their processes' environments. A test that needs
+something which this platform lacks is skipped with `does_not_apply`.
 """
 
 from __future__ import annotations
 
 import functools
-import json
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
@@ -18,7 +17,6 @@ import pytest
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.system.redaction import encoded_forms
 
 COMMAND_TIMEOUT_S = 20.0
 DOES_NOT_APPLY = "does not apply: "
@@ -47,11 +45,13 @@ def run_in_instance(target: Target, instance: Instance, command: list[str]) -> s
     """
     if isinstance(target, ReleaseTarget):
         return target.output_of(instance, command)
-    enter = getattr(target, "inside", None)
-    if enter is None:
+    command_for_instance = getattr(target, "inside", None)
+    if command_for_instance is None:
         does_not_apply(f"a {target.kind} platform does not support commands inside an instance")
-    line, variables = enter(instance, command)
-    done = subprocess.run(line, env=variables, capture_output=True, text=True, check=False, timeout=COMMAND_TIMEOUT_S)
+    command_line, variables = command_for_instance(instance, command)
+    done = subprocess.run(
+        command_line, env=variables, capture_output=True, text=True, check=False, timeout=COMMAND_TIMEOUT_S
+    )
     if done.returncode:
         raise PlatformError(f"{instance.name}: {command[0]} failed: {' '.join(done.stderr.split())[-300:]}")
     return done.stdout
@@ -102,14 +102,14 @@ def has_token(target: Any, instance: Instance) -> bool:
 
 @functools.cache
 def _inspect_once(target: Any, instance: Instance) -> Inspection:
-    local = target.kind == "local"
-    script = LIST_SECRETS_SCRIPT if local else LIST_SECRETS_SCRIPT + DUMP_ENVIRONMENTS_SCRIPT
-    file_names, token, dump = run_in_instance(target, instance, ["sh", "-c", script]).split("\2", 2)
-    if local:  # the processes are on this machine, so we read their environments directly
-        environments = dict(filter(None, map(_environment, target.processes(instance))))
+    is_local = target.kind == "local"
+    script = LIST_SECRETS_SCRIPT if is_local else LIST_SECRETS_SCRIPT + DUMP_ENVIRONMENTS_SCRIPT
+    file_names, token_marker, dump = run_in_instance(target, instance, ["sh", "-c", script]).split("\2", 2)
+    if is_local:  # the processes are on this machine, so we read their environments directly
+        environments = dict(filter(None, map(_local_environment, target.processes(instance))))
     else:
         environments = _environments_in(dump)
-    return Inspection(environments, frozenset(file_names.split()), bool(token))
+    return Inspection(environments, frozenset(file_names.split()), bool(token_marker))
 
 
 def _environments_in(dump: str) -> dict[str, bytes]:
@@ -125,65 +125,10 @@ def component_parameters(components: Iterable[str]) -> list[Any]:
     return [pytest.param(one, marks=pytest.mark.xdist_group(f"look-{one}")) for one in components]
 
 
-def _environment(pid: int) -> tuple[str, bytes] | None:
+def _local_environment(pid: int) -> tuple[str, bytes] | None:
     """Return a local process's pid and name, and its environment; None if it cannot be read."""
-    place = Path("/proc", str(pid))
+    proc_folder = Path("/proc", str(pid))
     try:
-        return f"{pid} {(place / 'comm').read_text().strip()}", (place / "environ").read_bytes()
+        return f"{pid} {(proc_folder / 'comm').read_text().strip()}", (proc_folder / "environ").read_bytes()
     except OSError:
         return None
-
-
-ANY_SECRET = "redis-password"
-"""A secret that every platform has; its folder contains all the others."""
-
-
-def secret_forms(target: Target) -> dict[bytes, str]:
-    """Return all forms of the platform's secrets (plain, percent-encoded, hexadecimal, base64) with their files' names.
-
-    OSError or PlatformError if they cannot be read.
-    """
-    return _forms_of(secret_contents(target))
-
-
-def mounted_secret_forms(target: Target) -> dict[bytes, str]:
-    """Return `secret_forms` of only those secrets that this process has as files; in a cluster, a run has no others."""
-    return _forms_of(_files_beside(target.secret_file(ANY_SECRET)))
-
-
-def secret_contents(target: Target) -> dict[str, bytes]:
-    """Return the contents of the platform's secret files by name."""
-    if isinstance(target, ReleaseTarget):
-        return target.every_secret()
-    return _files_beside(target.secret_file(ANY_SECRET))
-
-
-def _files_beside(one: Path) -> dict[str, bytes]:
-    return {path.name: path.read_bytes() for path in sorted(one.parent.iterdir()) if path.is_file()}
-
-
-def _forms_of(files: dict[str, bytes]) -> dict[bytes, str]:
-    return {text: name for name, secret in _secrets(files) for text in encoded_forms(secret)}
-
-
-def _secrets(files: dict[str, bytes]) -> Iterable[tuple[str, bytes]]:
-    """Yield each secret in these files, with its file's name."""
-    for name, content in files.items():
-        if name == "init.json":  # the output of `vault operator init`, which contains the key shares
-            answer = json.loads(content)
-            for kind in ("recovery_keys", "recovery_keys_base64", "keys", "keys_base64"):
-                yield from ((name, share.encode()) for share in answer.get(kind) or [])
-        elif name == "seal-key":  # binary, so it may begin or end with bytes that look like white space
-            yield name, content
-        elif not name.endswith("done"):  # such a file only records when Vault was set up
-            yield name, content.strip()
-
-
-def secrets_named_in(content: bytes, secrets: dict[bytes, str]) -> list[str]:
-    """Return the names of the secrets that a text contains."""
-    return sorted({name for text, name in secrets.items() if text in content})
-
-
-def all_command_lines() -> bytes:
-    """Return the command lines of all processes on this machine."""
-    return subprocess.run(["ps", "-eww", "-o", "args"], capture_output=True, check=True).stdout

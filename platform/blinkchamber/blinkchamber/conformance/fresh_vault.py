@@ -1,6 +1,7 @@
-"""Vault for the tests in suites/: clients of the live one with each role, and a fresh one to try procedures on.
+"""Starts a fresh Vault in a cluster, on which the tests in suites/ can try procedures without touching the live one.
 
-The fresh Vault is one pod of the chart in a temporary namespace, where a test can initialise, unseal and restore it.
+It is one pod of the chart in a temporary namespace, where a test can initialise, unseal and restore it. `settings` are
+the values of the platform's Helm release.
 """
 
 from __future__ import annotations
@@ -13,64 +14,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-import httpx
-
 from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import merge_as_helm
 from blinkchamber.cluster.release import render_chart
-from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.components.vault import HOST
-from blinkchamber.conformance.cluster import Kubectl, PodAddress
-from chaosblink.components import https
-from chaosblink.platforms import Target
+from blinkchamber.conformance.kubectl import Kubectl, PodAddress
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.waiting import wait_or_fail
-
-APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY_DEPLOYMENT)}
-"""Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
-
-
-class VaultAs:
-    """Sends requests to Vault through the edge as one role, or unauthenticated without a token."""
-
-    def __init__(self, client: httpx.Client, token: str) -> None:
-        self._client, self.token = client, token
-
-    def ask(self, method: str, path: str, body: dict[str, Any] | None = None) -> httpx.Response:
-        """Send a request and return the response, whatever its status; httpx.HTTPError if there is none."""
-        headers = {"X-Vault-Token": self.token} if self.token else {}
-        return self._client.request(method, f"/v1/{path}", headers=headers, json=body)
-
-
-@contextmanager
-def vault_as(target: Target, role: str = "") -> Iterator[VaultAs]:
-    """Yield a client with a token of the role (`chaos`, `zitadel`) or with none; PlatformError without credentials."""
-    address, port = target.endpoint("vault")
-    with https.client(target, address, port, host=HOST) as client:
-        yield VaultAs(client, _token(target, client, role) if role else "")
-
-
-_TOKENS: dict[tuple[str, str], str] = {}
-"""Tokens by platform and role, cached because Vault writes each new one to three disks."""
-
-
-def _token(target: Target, client: httpx.Client, role: str) -> str:
-    if (target.name, role) not in _TOKENS:
-        method, account = _credentials(target, role)
-        answer = client.post(f"/v1/auth/{method}/login", json=account).raise_for_status()
-        _TOKENS[target.name, role] = answer.json()["auth"]["client_token"]
-    return _TOKENS[target.name, role]
-
-
-def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
-    """Return login method and credentials of a role; in a cluster, applications use their service account's token."""
-    if isinstance(target, ReleaseTarget) and role in APPLICATIONS:
-        vaults_role, namespace, account = APPLICATIONS[role]
-        return "kubernetes", {"role": vaults_role, "jwt": target.account_token(namespace, account)}
-    return "approle", {"role_id": target.secret(f"{role}-role-id"), "secret_id": target.secret(f"{role}-secret-id")}
-
 
 UP_WITHIN_S = 90.0
 AUTO_UNSEAL_VARIABLE = "VAULT_AUTO_UNSEAL"
@@ -88,15 +40,15 @@ def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_it
     objects = _objects_to_create(api, namespace, settings, unseals_itself)
     try:
         applier.apply(objects)
-        where = (namespace, "vault-0")
-        _until_it_answers(kubectl, where)
-        yield where
+        pod_address = (namespace, "vault-0")
+        _until_it_answers(kubectl, pod_address)
+        yield pod_address
     finally:
         applier.remove(objects[:1])  # the namespace
 
 
-def _until_it_answers(kubectl: Kubectl, where: PodAddress) -> None:
-    namespace, pod = where
+def _until_it_answers(kubectl: Kubectl, pod_address: PodAddress) -> None:
+    namespace, pod = pod_address
     commands_before = len(kubectl.history)
 
     def answers() -> bool:
@@ -128,9 +80,9 @@ def _objects_to_create(api: Api, namespace: str, settings: dict[str, Any], unsea
 
 def _render_single_vault(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Json]:
     """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
-    alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
+    single_server = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
     chosen = merge_as_helm(
-        settings, {"vault": {**alone, "env": {AUTO_UNSEAL_VARIABLE: "true" if unseals_itself else "false"}}}
+        settings, {"vault": {**single_server, "env": {AUTO_UNSEAL_VARIABLE: "true" if unseals_itself else "false"}}}
     )
     by_kind = {each["kind"]: each for each in render_chart(chosen, "/templates/vault.yaml")}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
@@ -155,6 +107,6 @@ def _metadata(name: str, namespace: str) -> Json:
     return {"name": name, "namespace": namespace}
 
 
-def initialise(kubectl: Kubectl, where: PodAddress) -> Json:
+def initialise(kubectl: Kubectl, pod_address: PodAddress) -> Json:
     """Run `vault operator init` on a fresh Vault and return its answer, which must not be logged."""
-    return dict(json.loads(kubectl.run_in_pod(where, "vault", "operator", "init", "-format=json")))
+    return dict(json.loads(kubectl.run_in_pod(pod_address, "vault", "operator", "init", "-format=json")))

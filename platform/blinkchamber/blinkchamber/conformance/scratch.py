@@ -65,17 +65,20 @@ class ScratchProcess:
 
 
 class ScratchVault:
-    """One OpenBao server started by the platform's own start script; `token` is its root token once initialised."""
+    """One OpenBao server. Call one of the `start` methods, then `initialise` (except without TLS), and at last `stop`.
 
-    def __init__(self, folder: Path, authority: CertificateAuthority, name: str, place: str, seal_key: bytes) -> None:
+    `token` is its root token once it is initialised.
+    """
+
+    def __init__(self, folder: Path, authority: CertificateAuthority, name: str, address: str, seal_key: bytes) -> None:
         self.name = name
-        self.address = place
+        self.address = address
         self.token = ""
         self.folder = folder / name
         for part in ("data", "secrets"):
             (self.folder / part).mkdir(mode=0o700, parents=True)
         write_private(self.folder / "secrets" / "seal-key", seal_key)
-        authority.issue(self.folder / "tls", [place], [name])
+        authority.issue(self.folder / "tls", [address], [name])
         self._process: ScratchProcess | None = None
         self._scheme = "https"
 
@@ -96,7 +99,7 @@ class ScratchVault:
             **server_environment(HOME="/"),
             "INSTANCE": self.name,
             "ADDRESS": self.address,
-            "PEERS": " ".join(f"{name}={place}" for name, place in known.items()),
+            "PEERS": " ".join(f"{name}={address}" for name, address in known.items()),
             "DATA": str(self.folder / "data"),
             "SECRETS": str(self.folder / "secrets"),
             "TLS": str(self.folder / "tls"),
@@ -131,14 +134,13 @@ class ScratchVault:
 
     def _run(self, command: list[str], variables: dict[str, str]) -> ScratchVault:
         self._process = ScratchProcess(command, self.folder / "log", variables)
-        until(lambda: self._answers() or self._died(), COMES_UP_WITHIN_S, f"{self.name} answers", every=0.1)
+        until(self._answers_or_raise, COMES_UP_WITHIN_S, f"{self.name} answers", every=0.1)
         return self
 
-    def _answers(self) -> bool:
-        return self.ask("GET", "sys/seal-status").status_code == 200
-
-    def _died(self) -> bool:
-        """Return False while the server runs; SystemError with the end of its log if it has ended."""
+    def _answers_or_raise(self) -> bool:
+        """Return whether the server answers; SystemError with the end of its log if it has ended."""
+        if self.ask("GET", "sys/seal-status").status_code == 200:
+            return True
         assert self._process is not None
         if self._process.ended:
             raise SystemError(f"{self.name} ended: {self.log[-400:]}")

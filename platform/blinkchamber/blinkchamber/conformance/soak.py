@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psycopg
 
-from blinkchamber.clients.events import read_written_and_delivered
+from blinkchamber.clients.event_reads import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute, events_route
 from chaosblink import components
 from chaosblink.injection.driver import rollback
@@ -68,34 +68,39 @@ class SoakResult:
 
 
 class EventWriter(threading.Thread):
-    """Writes the events in batches at an even pace, and repeats a failed batch until it is stored."""
+    """Writes so many events in batches, spread over `seconds`, and repeats a failed batch until it is stored.
+
+    Call `start`. Other threads read `written`, and set `stopping` to end it early.
+    """
 
     def __init__(self, route: EventsRoute, events: int, seconds: float) -> None:
         super().__init__(name="events", daemon=True)
-        self._options = parameters_with_password_file(
+        self._connection_options = parameters_with_password_file(
             route.address, route.port, route.user, route.database, route.password_file
         )
-        self._run = f"{time.time_ns():x}"  # makes the ids unique
-        self._events = events
-        self._seconds = seconds
+        self._id_prefix = f"{time.time_ns():x}"  # makes the ids unique
+        self._total = events
+        self._spread_over_s = seconds
         self.written = 0
         self.stopping = threading.Event()
 
     @property
     def finished(self) -> bool:
         """Whether every event is in the store."""
-        return self.written >= self._events
+        return self.written >= self._total
 
     def run(self) -> None:
         """Write until all is written or `stopping` is set."""
         began = time.monotonic()
         connection = None
         while not (self.finished or self.stopping.is_set()):
-            numbers = range(self.written, min(self.written + EVENTS_PER_BATCH, self._events))
-            ids = [f"{self._run}-{number}" for number in numbers]
+            numbers = range(self.written, min(self.written + EVENTS_PER_BATCH, self._total))
+            ids = [f"{self._id_prefix}-{number}" for number in numbers]
             types = [EVENT_TYPES[number % len(EVENT_TYPES)] for number in numbers]
             try:
-                connection = connection or psycopg.connect(**self._options, autocommit=True, prepare_threshold=None)
+                connection = connection or psycopg.connect(
+                    **self._connection_options, autocommit=True, prepare_threshold=None
+                )
                 connection.execute(INSERT_EVENTS, (ids, types))
             except (psycopg.Error, OSError):
                 if connection:
@@ -104,7 +109,7 @@ class EventWriter(threading.Thread):
                 self.stopping.wait(0.2)
                 continue
             self.written += len(numbers)
-            next_batch_due = began + self.written / self._events * self._seconds
+            next_batch_due = began + self.written / self._total * self._spread_over_s
             self.stopping.wait(next_batch_due - time.monotonic())
         if connection:
             connection.close()
@@ -115,19 +120,19 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
 
     The series of kills repeats until all events are written.
     """
-    kills = list(VICTIMS)
-    random.Random(seed).shuffle(kills)
-    store = events_route(target, time.time())
-    writer = EventWriter(store, events, KILL_TAKES_S * len(kills))
+    victims = list(VICTIMS)
+    random.Random(seed).shuffle(victims)
+    event_store = events_route(target, time.time())
+    writer = EventWriter(event_store, events, KILL_TAKES_S * len(victims))
     with target.hold():
         writer.start()
         try:
-            for killed in kill_in_turn(target, kills, "eventrelay", seed, lambda: writer.finished):
+            for killed in kill_in_turn(target, victims, "eventrelay", seed, lambda: writer.finished):
                 progress(f"{killed}, {writer.written} events written")
             until(lambda: writer.finished, REDUNDANT_WITHIN_S, f"{events} events are written", every=0.5)
             progress(f"{writer.written} events written; waiting for the last to be delivered")
             consumer = PostgresqlRoute(*target.endpoint("postgresql"), str(target.secret_file("chaos-password")))
-            reads = read_written_and_delivered(store, consumer, DELIVERED_WITHIN_S)
+            reads = read_written_and_delivered(event_store, consumer, DELIVERED_WITHIN_S)
         finally:
             writer.stopping.set()
             writer.join()
@@ -138,21 +143,21 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
 
 
 def kill_in_turn(
-    target: Target, kills: Sequence[str], served: str, seed: int, finished: Callable[[], bool]
+    target: Target, victims: Sequence[str], component_under_test: str, seed: int, finished: Callable[[], bool]
 ) -> Iterator[str]:
     """Kill each of these in turn, and start again until `finished`; yield a line per kill.
 
-    After each kill, wait until the victim's component is redundant again, and also `served`, the component under
-    test.
+    After each kill, wait until the victim's component is redundant again, and also `component_under_test`, the
+    component under test.
     """
-    for number, victim in enumerate(itertools.cycle(kills)):
-        if finished() and number >= len(kills):
+    for number, victim in enumerate(itertools.cycle(victims)):
+        if finished() and number >= len(victims):
             return
         effect = inject(target, "kill", victim, ttl=REDUNDANT_WITHIN_S, seed=seed + number)
-        took = _wait_until_redundant(target, victim.partition("/")[0], served)
+        took_s = _wait_until_redundant(target, victim.partition("/")[0], component_under_test)
         rollback(target)
-        hit = ", ".join(each.instance for each in effect.victims)
-        yield f"{victim} ({hit}) killed, redundant after {took:.1f} s"
+        killed_instances = ", ".join(each.instance for each in effect.victims)
+        yield f"{victim} ({killed_instances}) killed, redundant after {took_s:.1f} s"
 
 
 def _wait_until_redundant(target: Target, *names: str) -> float:

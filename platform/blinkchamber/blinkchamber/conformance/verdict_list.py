@@ -12,7 +12,8 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.exposure import DOES_NOT_APPLY, secrets_named_in
+from blinkchamber.conformance.exposure import DOES_NOT_APPLY
+from blinkchamber.conformance.secret_search import secrets_named_in
 from blinkchamber.conformance.timing import NOT_TIMED
 from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.recording.files import CONFORMANCE
@@ -68,13 +69,13 @@ def pytest_command_for(test: str) -> str:
 
 
 def _verdict(
-    test: str, reports: list[pytest.TestReport], secrets: dict[bytes, str], command: Callable[[str], str]
+    test: str, reports: list[pytest.TestReport], secrets: dict[bytes, str], repeat_command: Callable[[str], str]
 ) -> Verdict:
     """Return the verdict of one test, from the reports of its setup, call and teardown."""
     test_id = test.partition("@")[0]  # xdist appends `@group`
-    path, _, name = test_id.partition("::")
-    suite = path.split("/")[-2]
-    function = name.split("::")[-1]
+    test_file, _, test_name = test_id.partition("::")
+    suite = test_file.split("/")[-2]
+    function = test_name.split("::")[-1]
     properties: dict[str, Any] = {}
     for report in reports:
         properties |= dict(report.user_properties)
@@ -92,7 +93,7 @@ def _verdict(
     return Verdict(
         experiment=CONFORMANCE_LABEL,
         promise=f"{suite}/{function.removeprefix('test_').replace('_', '-')}",
-        sentence=properties.get("sentence") or _name_in_words(name),
+        sentence=properties.get("sentence") or _name_in_words(test_name),
         component=str(properties.get("component") or suite),
         bound=properties.get("bound"),
         configured_bound=None,
@@ -101,7 +102,7 @@ def _verdict(
         verdict=outcome,
         why=why,
         evidence=[CONFORMANCE],
-        reproduce=command(test_id),
+        reproduce=repeat_command(test_id),
         seconds=round(sum(report.duration for report in reports), 3),
         facts=[fact.stored() for fact in facts],
     )

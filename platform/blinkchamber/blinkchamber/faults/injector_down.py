@@ -45,39 +45,39 @@ class InjectorDown(scale.RescalingFault):
     def inject(self, victims: list[Victim]) -> Effect:
         """Remove the injector, delete the pods, and return once a replacement was refused or created."""
         api = self._target.api
-        recorded = scale.deployment_before(victims)  # the injector's Deployment before the fault
-        before = self._pod_uids(victims)
-        self._scale_to_zero(recorded)
+        injector = scale.deployment_before(victims)  # the injector's Deployment before the fault
+        uids_before = self._pod_uids(victims)
+        self._scale_to_zero(injector)
         begun = time.monotonic_ns()
         departures = Departures(self._target, victims)  # notes when each pod begins to terminate
         for victim in victims:
             delete_victim(self._target, victim)
         departures.until_gone()
         replacements = until(
-            lambda: self._replacements(victims, before), REPLACEMENT_S, "another pod is refused or made", every=0.2
+            lambda: self._replacements(victims, uids_before), REPLACEMENT_S, "another pod is refused or made", every=0.2
         )
         if ready_endpoint_count(api):
             raise FaultError("injector-down: the injector was back before a pod needed it")
         proof = {
             **departures.proof(),
             "begun_at": begun,
-            "workload": recorded.name,
-            "gone": list(recorded.pods.values()),
+            "workload": injector.name,
+            "gone": list(injector.pods.values()),
             "endpoints": 0,
             **replacements,
         }
         return Effect("injector-down", victims, departures.t0, proof)
 
-    def _scale_to_zero(self, recorded: scale.DeploymentBefore) -> None:
+    def _scale_to_zero(self, injector: scale.DeploymentBefore) -> None:
         """Scale the injector to zero, and wait until it has no pod and no endpoint."""
         api = self._target.api
-        scale.set_replicas(api, recorded.namespace, recorded.name, 0)
+        scale.set_replicas(api, injector.namespace, injector.name, 0)
 
         def away() -> bool:
-            deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
+            deployment = changes.get_workload(api, "Deployment", injector.namespace, injector.name)
             return not scale.pods_of(api, deployment) and ready_endpoint_count(api) == 0
 
-        until(away, scale.SCALED_WITHIN_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
+        until(away, scale.SCALED_WITHIN_S, f"{injector.name} has no pod and no endpoint left", every=0.2)
 
     def _pod_uids(self, victims: list[Victim]) -> set[str]:
         """Return the UIDs of identity's pods before the fault; FaultError if pods are already being refused."""
@@ -86,11 +86,11 @@ class InjectorDown(scale.RescalingFault):
             raise FaultError(f"injector-down: pods are refused already: {webhook_refusal(deployment)}")
         return {pod["metadata"]["uid"] for pod in scale.pods_of(self._target.api, deployment)}
 
-    def _replacements(self, victims: list[Victim], before: set[str]) -> dict[str, Any]:
+    def _replacements(self, victims: list[Victim], uids_before: set[str]) -> dict[str, Any]:
         """Return what happened to the victims' replacements; empty as long as nothing did."""
         deployment = self._deployment(victims)
         now = scale.pods_of(self._target.api, deployment)
-        made = [pod["metadata"]["name"] for pod in now if pod["metadata"]["uid"] not in before]
+        made = [pod["metadata"]["name"] for pod in now if pod["metadata"]["uid"] not in uids_before]
         refused = webhook_refusal(deployment)
         return {"refused": refused, "made": made} if refused or made else {}
 

@@ -47,7 +47,7 @@ class NodeFault(AgentFault):
                 raise FaultError(f"{selector} is not on one node: {', '.join(nodes)}")
             wanted = {"name": nodes[0]}
         # The driver answers with the node's container and its start time, in the form of a victim.
-        (content,) = self._target.host().ask("lifetimes", {"pods": [wanted]}).result
+        (content,) = self._target.node_driver().ask("lifetimes", {"pods": [wanted]}).result
         node = journal.victim_from_json(content)
         node_name = node.instance
         on_node = [instance.name for instance in self._target.instances() if instance.node == node_name]
@@ -67,7 +67,7 @@ class NodeFault(AgentFault):
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
         """Return whom to ask, and about which victims: the host's driver, with the node as the only victim."""
         node = victims[0].place["name"]
-        return {node: (self._target.host(), [replace(victims[0], instance=node)])}
+        return {node: (self._target.node_driver(), [replace(victims[0], instance=node)])}
 
 
 class NodeKill(NodeFault):

@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 from functools import partial
 
-from blinkchamber.local import network
+from blinkchamber.local import network, packet_filter
 from chaosblink.faults import links
 from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.local_verbs import LocalVerbs
@@ -24,7 +24,7 @@ class _BridgePort(LocalNetwork):
 
     def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
         """Prepare the loss of this share of the packets. On the bridge, it always applies to both directions."""
-        self._lose = partial(network.lose_packets, self._target.layout, self.instance, percent)
+        self._lose = partial(packet_filter.lose_packets, self._target.layout, self.instance, percent)
 
     def apply(self) -> Span:
         """Begin the loss, and return the times between which it has begun."""
@@ -33,7 +33,7 @@ class _BridgePort(LocalNetwork):
         return Span(asked, time.monotonic_ns())
 
     def undo(self) -> None:
-        network.heal(self._target.layout, self.instance, network.LOSS_COMMENT_SUFFIX)
+        packet_filter.remove_drop_rules(self._target.layout, self.instance, packet_filter.LOSS_COMMENT_SUFFIX)
 
     def left(self) -> list[str]:
         """Return a line if the rule is still there."""
@@ -41,7 +41,7 @@ class _BridgePort(LocalNetwork):
 
     def dropped(self) -> int | None:
         """Return the number of dropped packets; None if there is no rule."""
-        return network.dropped_packets(self._target.layout, self.instance, network.LOSS_COMMENT_SUFFIX)
+        return packet_filter.dropped_packets(self._target.layout, self.instance, packet_filter.LOSS_COMMENT_SUFFIX)
 
 
 class _OnTheBridge(LocalVerbs):

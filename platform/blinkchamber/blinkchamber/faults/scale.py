@@ -44,10 +44,10 @@ class RescalingFault(PodFault):
 
     def revert(self, effect: Effect) -> None:
         """Restore the Deployment's number and return once exactly that many pods exist, all ready."""
-        recorded = deployment_before(effect.victims)
-        set_replicas(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
-        what = f"{recorded.name} has its {recorded.replicas} pods again"
-        until(lambda: not differences_from(self._target.api, recorded), SCALED_WITHIN_S, what, every=0.2)
+        before = deployment_before(effect.victims)
+        set_replicas(self._target.api, before.namespace, before.name, before.replicas)
+        what = f"{before.name} has its {before.replicas} pods again"
+        until(lambda: not differences_from(self._target.api, before), SCALED_WITHIN_S, what, every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         return differences_from(self._target.api, deployment_before(victims))
@@ -70,35 +70,35 @@ class Scale(RescalingFault):
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Scale out and return once the new pod is ready and all old ones still exist."""
-        recorded = deployment_before(victims)
+        before = deployment_before(victims)
         asked = time.monotonic_ns()
-        set_replicas(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
+        set_replicas(self._target.api, before.namespace, before.name, before.replicas + 1)
         answered = time.monotonic_ns()
         ready_pods = until(
-            lambda: self._pods_once_grown(recorded),
+            lambda: self._pods_once_grown(before),
             SCALED_WITHIN_S,
-            f"{recorded.name} has one more ready pod",
+            f"{before.name} has one more ready pod",
             every=0.2,
         )
         (new_uid,) = [
-            pod["metadata"]["uid"] for pod in ready_pods if pod["metadata"]["uid"] not in recorded.pods.values()
+            pod["metadata"]["uid"] for pod in ready_pods if pod["metadata"]["uid"] not in before.pods.values()
         ]
         proof = {
             "victims": [{"instance": one.instance, "uid": one.place["uid"], "beside": new_uid} for one in victims],
             "bracket": time_bracket(asked, answered),  # the fault began between these times
-            "workload": recorded.name,
-            "ready_before": recorded.replicas,
+            "workload": before.name,
+            "ready_before": before.replicas,
             "ready_after": len(ready_pods),
             "nodes": {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in ready_pods},
         }
         return Effect("scale", victims, asked, proof)
 
-    def _pods_once_grown(self, recorded: DeploymentBefore) -> list[Json]:
+    def _pods_once_grown(self, before: DeploymentBefore) -> list[Json]:
         """Return the ready pods once they are the old ones plus one; an empty result before."""
-        deployment = changes.get_workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
+        deployment = changes.get_workload(self._target.api, "Deployment", before.namespace, before.name)
         ready_pods = ready_pods_among(pods_of(self._target.api, deployment))
         uids = {pod["metadata"]["uid"] for pod in ready_pods}
-        has_grown = uids > set(recorded.pods.values()) and len(ready_pods) == recorded.replicas + 1
+        has_grown = uids > set(before.pods.values()) and len(ready_pods) == before.replicas + 1
         return ready_pods if has_grown else []
 
 
@@ -112,8 +112,8 @@ def attach_deployment_state(api: Api, namespace: str, name: str, victims: list[V
     pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in ready_pods_among(pods_of(api, deployment))}
     if not readiness.whole or len(pods) != readiness.wanted:
         raise FaultError(f"{name} has {len(pods)} of {readiness.wanted} pods ready: another change is in progress")
-    recorded = asdict(DeploymentBefore(namespace, name, readiness.wanted, pods))
-    return [replace(victim, place={**victim.place, DEPLOYMENT_KEY: recorded}) for victim in victims]
+    before = asdict(DeploymentBefore(namespace, name, readiness.wanted, pods))
+    return [replace(victim, place={**victim.place, DEPLOYMENT_KEY: before}) for victim in victims]
 
 
 def deployment_before(victims: list[Victim]) -> DeploymentBefore:
@@ -138,16 +138,16 @@ def is_terminating(pod: Json) -> bool:
     return "deletionTimestamp" in pod["metadata"]
 
 
-def differences_from(api: Api, recorded: DeploymentBefore) -> list[str]:
+def differences_from(api: Api, before: DeploymentBefore) -> list[str]:
     """Return the differences from the record: desired number, ready pods, and pods that are still terminating."""
-    deployment = changes.get_workload(api, "Deployment", recorded.namespace, recorded.name)
+    deployment = changes.get_workload(api, "Deployment", before.namespace, before.name)
     wanted = deployment["spec"].get("replicas", 1)
     pods = pods_of(api, deployment)
     lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if is_terminating(pod)]
-    if wanted != recorded.replicas:
-        lines.append(f"{recorded.name} is set to {wanted} pods instead of {recorded.replicas}")
-    if (ready_pods := len(ready_pods_among(pods))) != recorded.replicas:
-        lines.append(f"{recorded.name} has {ready_pods} pods ready, not {recorded.replicas}")
+    if wanted != before.replicas:
+        lines.append(f"{before.name} is set to {wanted} pods instead of {before.replicas}")
+    if (ready_pods := len(ready_pods_among(pods))) != before.replicas:
+        lines.append(f"{before.name} has {ready_pods} pods ready, not {before.replicas}")
     return lines
 
 

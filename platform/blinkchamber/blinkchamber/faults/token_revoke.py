@@ -1,10 +1,10 @@
 """Token revoke: delete and recreate identity's service account, which invalidates the tokens of all its pods.
 
-Identity is the login service. Its pods log in to Vault with these tokens. t0 is the moment from which the outage is
-measured.
+Identity is the login service. Its pods log in to Vault with these tokens. The engine calls `victims`, then `inject`,
+which returns proof of the effect, and later `revert`; `residue` lists what is still wrong.
 
-The engine calls `inject`, which returns proof of the effect, and later `revert`; `residue` lists what is still
-wrong.
+A victim's `place` is a dictionary that the journal keeps for the undo. It has the pod's name and UID, and we add the
+account and the Deployment as they were. t0 is the moment from which the outage is measured.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from dataclasses import replace
 import hvac
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster.target import ReleaseTarget
+from blinkchamber.cluster.target import PodIdentity, ReleaseTarget
 from blinkchamber.faults import scale
+from blinkchamber.faults.service_accounts import apply_account, delete_account, manifest_of, read_account
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
 from chaosblink.faults.pods import pod_state_of, workloads_of
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes, names
-from chaosblink.platforms.kubernetes.api import APPLY_PATCH, CORE, Api, Json, NotFound
+from chaosblink.platforms.kubernetes import changes
 from chaosblink.waiting import until
 
 NAMESPACE, OLD_ACCOUNT_KEY = "identity", "account"
@@ -59,26 +59,26 @@ class TokenRevoke(scale.RescalingFault):
     def inject(self, victims: list[Victim]) -> Effect:
         """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
         api = self._target.api
-        before = victims[0].place[OLD_ACCOUNT_KEY]
-        tokens = {victim.instance: self._token(victim) for victim in victims}
+        old_account = victims[0].place[OLD_ACCOUNT_KEY]
+        tokens = {victim.instance: self._request_token(victim) for victim in victims}
         if refused_already := [name for name, token in tokens.items() if not vault_accepts(self._target, token)]:
             raise FaultError(
                 f"token-revoke: Vault already refuses {', '.join(refused_already)}: there is nothing to revoke"
             )
-        apply_account(api, NAMESPACE, before["body"], rehearse=True)  # delete it only if we can restore it
-        asked = time.monotonic_ns()
-        delete_account(api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, before["uid"])
-        answered = time.monotonic_ns()
-        apply_account(api, NAMESPACE, before["body"])
+        apply_account(api, NAMESPACE, old_account["body"], rehearse=True)  # delete it only if we can restore it
+        asked_ns = time.monotonic_ns()
+        delete_account(api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, old_account["uid"])
+        answered_ns = time.monotonic_ns()
+        apply_account(api, NAMESPACE, old_account["body"])
         still_accepted = dict(tokens)
 
-        def refused() -> bool:
+        def all_are_refused() -> bool:
             for name in list(still_accepted):
                 if not vault_accepts(self._target, still_accepted[name]):
                     del still_accepted[name]
             return not still_accepted
 
-        until(refused, REFUSED_WITHIN_S, "Vault refuses every revoked token", every=0.5)
+        until(all_are_refused, REFUSED_WITHIN_S, "Vault refuses every revoked token", every=0.5)
         if gone := [victim.instance for victim in victims if pod_state_of(self._target, victim) != "there"]:
             raise FaultError(f"token-revoke: {', '.join(gone)} was replaced meanwhile, and has a valid token")
         proof = {
@@ -86,18 +86,18 @@ class TokenRevoke(scale.RescalingFault):
                 {"instance": one.instance, "uid": one.place["uid"], "admitted_before": True, "refused_after": True}
                 for one in victims
             ],
-            "bracket": time_bracket(asked, answered),  # the fault began between these times
-            "account": {"revoked": before["uid"], "now": self._account_uid()},
+            "bracket": time_bracket(asked_ns, answered_ns),  # the fault began between these times
+            "account": {"revoked": old_account["uid"], "now": self._current_account_uid()},
         }
-        return Effect("token-revoke", victims, asked, proof)
+        return Effect("token-revoke", victims, asked_ns, proof)
 
     def revert(self, effect: Effect) -> None:
         """Recreate the account if it is missing, and replace every pod that holds a revoked token."""
         api = self._target.api
         victims = effect.victims
-        before = victims[0].place[OLD_ACCOUNT_KEY]
-        if not self._account_uid():
-            apply_account(api, NAMESPACE, before["body"])
+        old_account = victims[0].place[OLD_ACCOUNT_KEY]
+        if not self._current_account_uid():
+            apply_account(api, NAMESPACE, old_account["body"])
         if self._pods_with_revoked_token(victims):
             changes.restart_workload(api, *workloads_of(victims)[0])
         until(lambda: not self.residue(victims), RESTARTED_WITHIN_S, "every pod has a valid token", every=0.2)
@@ -105,7 +105,7 @@ class TokenRevoke(scale.RescalingFault):
     def residue(self, victims: list[Victim]) -> list[str]:
         gone = (
             []
-            if self._account_uid()
+            if self._current_account_uid()
             else [f"the service account {NAMESPACE}/{chart_names.IDENTITY_DEPLOYMENT} is gone"]
         )
         stale = [f"{name} holds a revoked token" for name in self._pods_with_revoked_token(victims)]
@@ -113,20 +113,20 @@ class TokenRevoke(scale.RescalingFault):
 
     def _pods_with_revoked_token(self, victims: list[Victim]) -> list[str]:
         """Return the names of pods whose token is bound to an account that is gone."""
-        if self._account_uid() == victims[0].place[OLD_ACCOUNT_KEY]["uid"]:
+        if self._current_account_uid() == victims[0].place[OLD_ACCOUNT_KEY]["uid"]:
             return []
-        recorded = scale.deployment_before(victims)
-        pods = {name: changes.get_pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
-        return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
+        deployment = scale.deployment_before(victims)
+        pods = {name: changes.get_pod(self._target.api, deployment.namespace, name) for name in deployment.pods}
+        return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == deployment.pods[name]]
 
-    def _account_uid(self) -> str:
+    def _current_account_uid(self) -> str:
         """Return the UID of identity's service account as it is now; empty if there is none."""
         service_account = read_account(self._target.api, NAMESPACE, chart_names.IDENTITY_DEPLOYMENT)
         return str(service_account["metadata"]["uid"]) if service_account else ""
 
-    def _token(self, victim: Victim) -> str:
-        pod = (victim.place["name"], victim.place["uid"])
-        return self._target.account_token(NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, pod)
+    def _request_token(self, victim: Victim) -> str:
+        pod = PodIdentity(victim.place["name"], victim.place["uid"])
+        return self._target.account_token(NAMESPACE, chart_names.IDENTITY_DEPLOYMENT, bound_to=pod)
 
 
 def vault_accepts(target: ReleaseTarget, token: str) -> bool:
@@ -139,42 +139,3 @@ def vault_accepts(target: ReleaseTarget, token: str) -> bool:
     except (hvac.exceptions.VaultError, OSError) as error:  # the message may quote the token
         raise PlatformError(f"Vault neither accepted nor refused a token: {type(error).__name__}") from None
     return True
-
-
-def read_account(api: Api, namespace: str, name: str) -> Json | None:
-    """Return a service account; None if there is none with this name."""
-    try:
-        return api.ask(f"get service account {namespace}/{name}", _account_path(namespace, name))
-    except NotFound:
-        return None
-
-
-def _account_path(namespace: str, name: str) -> str:
-    return f"{CORE}/namespaces/{namespace}/serviceaccounts/{name}"
-
-
-def manifest_of(account: Json) -> Json:
-    """Return the manifest that restores a deleted account; its UID will differ."""
-    metadata = {
-        key: account["metadata"][key] for key in ("name", "labels", "annotations") if key in account["metadata"]
-    }
-    kept: Json = {key: account[key] for key in ("automountServiceAccountToken", "imagePullSecrets") if key in account}
-    return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata, **kept}
-
-
-def delete_account(api: Api, namespace: str, name: str, uid: str) -> None:
-    """Delete exactly this account, which revokes all its tokens. Missing if it is gone."""
-    body = {"preconditions": {"uid": uid}}
-    api.ask(f"delete service account {namespace}/{name}", _account_path(namespace, name), "DELETE", body)
-
-
-def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) -> None:
-    """Apply an account; with `rehearse`, only check whether that would be allowed.
-
-    Uses server-side apply: an upgrade takes over applied objects (cluster/values.py), but fails with a conflict if they
-    were created differently.
-    """
-    name = body["metadata"]["name"]
-    query = {"fieldManager": names.RUN_ACCOUNT, "force": "true"} | ({"dryRun": "All"} if rehearse else {})
-    what = f"apply service account {namespace}/{name}"
-    api.ask(what, _account_path(namespace, name), "PATCH", body, APPLY_PATCH, **query)

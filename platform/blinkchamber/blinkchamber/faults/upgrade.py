@@ -43,7 +43,7 @@ class Upgrade(PodFault):
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the pods that the upgrade must replace or add to."""
-        release = self._target.host().ask("release", {}).result
+        release = self._target.node_driver().ask("release", {}).result
         pods = super().victims(selector, seed)
         return [replace(victim, place={**victim.place, RELEASE: release}) for victim in pods]
 
@@ -51,7 +51,7 @@ class Upgrade(PodFault):
         """Upgrade and return once it has had its effect and every pod of the release is ready."""
         departures = Departures(self._target, victims)  # notes when each pod begins to terminate
         before = self._running(victims)
-        start_heartbeat(self._target.host())  # the driver undoes its faults if it no longer hears from us
+        start_heartbeat(self._target.node_driver())  # the driver undoes its faults if it no longer hears from us
         asked = time.monotonic_ns()
         (release,) = self._ask(UPGRADE, victims, departures).result["proof"]["victims"]
         details = {"release": release, **self._arguments}
@@ -93,7 +93,7 @@ class Upgrade(PodFault):
 
         try:
             with ThreadPoolExecutor(max_workers=1) as pool:
-                answer = pool.submit(self._target.host().ask, verb, body, ROLLED_OUT_S)
+                answer = pool.submit(self._target.node_driver().ask, verb, body, ROLLED_OUT_S)
                 until(answered, ROLLED_OUT_S + 5, f"the host answers ({verb})")
                 return answer.result()
         except (PlatformError, Timeout) as error:

@@ -1,10 +1,10 @@
 """Controls a BlinkChamber in a cluster from the user's machine: brings it up and down, and runs commands there.
 
-Only kind clusters are created and removed. A command runs as a Job in the cluster, and its results are downloaded.
+Only clusters of the tool kind are created and removed. A command runs as a Job in the cluster, and its results are
+downloaded. `overrides` are the user's values for the Helm chart.
 
-`overrides` are the user's values for the Helm chart. The agents are the pods that inject faults, and the node driver
-is a process on this machine that breaks whole kind nodes. `creator` names the CI job that runs this command, if any.
-The API's errors: `ApiUnavailable` if it is unreachable, and its subclass `RetryLater` if it is only busy.
+The agents are the pods that inject faults, and the node driver is a process on this machine that breaks whole kind
+nodes. `creator.current()` names the CI job that runs this command, and is empty for a user's own command.
 """
 
 from __future__ import annotations
@@ -43,18 +43,18 @@ REDUNDANT_WITHIN_S = 240
 KIND = "kind"
 
 
-def selected_cluster(name: str) -> Cluster | None:
+def selected_cluster(name: str) -> PlatformCluster | None:
     """Return the cluster in which the platform runs; None where it runs beside this process."""
     where = os.environ.get(TARGET_VARIABLE, "local")
-    return None if where == "local" or names.in_pod() else Cluster(name, where)
+    return None if where == "local" or names.in_pod() else PlatformCluster(name, where)
 
 
 @dataclass(frozen=True, slots=True)
-class Cluster:
-    """The cluster of the platform `name`; `kind` is the value of --target, `kind` or `kubernetes`."""
+class PlatformCluster:
+    """The cluster of the platform `name`. `target` is the value of --target: `target` or `kubernetes`."""
 
     name: str
-    kind: str
+    target: str
 
     @property
     def state(self) -> Path:
@@ -63,16 +63,17 @@ class Cluster:
 
     def up(self, overrides: tuple[str, ...], progress: Progress) -> None:
         """Create a kind cluster with images, release and agents; return when every component is redundant."""
-        if self.kind != KIND:
+        if self.target != KIND:
             raise PlatformError(
                 "only kind clusters are made here; on your own cluster: "
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
-        self._refuse_foreign()
+        self._refuse_foreign_cluster()
         if not self._exists() or creator.current():  # a CI job needs a new cluster, and `_create` insists on that
             overrides = self._create(overrides, progress)
-        _deploy(connect(self.name), cluster_selection_options(self.name), overrides, progress)
-        if self.run_command(["status", "--within", str(REDUNDANT_WITHIN_S)]):
+        _install_release_and_agents(connect(self.name), cluster_selection_options(self.name), overrides, progress)
+        exit_code = self.run_command(["status", "--within", str(REDUNDANT_WITHIN_S)])
+        if exit_code:
             hint = "`chaosblink status --target kind`"
             raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {hint}")
 
@@ -101,12 +102,12 @@ class Cluster:
 
     def down(self) -> None:
         """Remove the kind cluster, and this machine's files about it; PlatformError if another program made it."""
-        if self.kind != KIND:
+        if self.target != KIND:
             raise PlatformError(
                 "only kind clusters are removed here; on your own cluster: "
                 f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
             )
-        self._refuse_foreign("shadowed")
+        self._refuse_foreign_cluster("shadowed")  # ours, although its context now leads to another cluster
         run_script("delete-kind-cluster.sh", "--name", self.name)
         for folder in (self.state, state_root() / node_faults_folder_name(self.name)):
             shutil.rmtree(folder, ignore_errors=True)
@@ -114,9 +115,9 @@ class Cluster:
     def remove_if_unreachable(self, progress: Progress) -> None:
         """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
         is_ci_job_on_users_cluster = creator.current() and not creator.recorded_in(self.state)
-        if self.kind != KIND or is_ci_job_on_users_cluster:
+        if self.target != KIND or is_ci_job_on_users_cluster:
             return
-        self._refuse_foreign()
+        self._refuse_foreign_cluster()
         try:
             self._exists()
         except RetryLater:
@@ -129,16 +130,15 @@ class Cluster:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
         rolls_back = arguments[0] == "rollback"
         if rolls_back:
-            for line in undo_leftover_node_faults(
-                selected_context(self.name)
-            ):  # a node that is still down could not run the Job
+            # A node that is still down could not run the Job.
+            for line in undo_leftover_node_faults(selected_context(self.name)):
                 click.echo(line)
-        api = self._opened()
+        api = self._connect_if_chaos_allowed()
         driver = running_node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
-        with driver as host:
-            return ReleaseJob(api, arguments, cluster_selection_options(self.name), host=host).run_and_remove(
-                click.echo
-            )
+        with driver as node_driver_address:
+            return ReleaseJob(
+                api, arguments, cluster_selection_options(self.name), node_driver_address=node_driver_address
+            ).run_and_remove(click.echo)
 
     def run(
         self, command: list[str], overrides: tuple[str, ...], keep: bool, progress: Progress
@@ -148,66 +148,74 @@ class Cluster:
         `command` is `run` or `conformance` and its options. Returns its exit code, and the folder if there is one:
         an incomplete one of a dead Job is downloaded and judged too.
         """
-        is_new = self.kind == KIND and not self._exists()
+        is_new = self.target == KIND and not self._exists()
         if is_new:
             self.up(overrides, progress)
         elif overrides:
-            if self.kind == KIND:
-                self._refuse_foreign()
+            if self.target == KIND:
+                self._refuse_foreign_cluster()
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
-            api = self._opened()
+            api = self._connect_if_chaos_allowed()
             driver = running_node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("")
-            with driver as host:
-                return self._run(api, command, progress, host)
+            with driver as node_driver_address:
+                return self._run_as_job(api, command, progress, node_driver_address)
         finally:
             if is_new and not keep:
                 with interrupts_ignored():
                     self.down()
                 progress(f"cluster kind-{self.name} removed")
 
-    def load(self, workers: str, mix: str, progress: Progress) -> Path:
+    def load(self, worker_counts: str, mix: str, progress: Progress) -> Path:
         """Run the same logins with each of these numbers of Locust pods, and return the file with the figures."""
         from blinkchamber.load.workers import Load, measure_each_worker_count
 
-        counts = workers.split(",")
+        counts = worker_counts.split(",")
         if not all(each.isdecimal() and int(each) for each in counts):
-            raise PlatformError(f"--workers {workers}: numbers of pods, as in 1,2,4")
-        api = self._opened()
+            raise PlatformError(f"--workers {worker_counts}: numbers of pods, as in 1,2,4")
+        api = self._connect_if_chaos_allowed()
         options = cluster_selection_options(self.name)
-        folder = run_folder.reserve_folder(f"{self.kind}-load")
+        folder = run_folder.reserve_folder(f"{self.target}-load")
         return measure_each_worker_count(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
 
-    def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
-        """Run the command as a Job, with pods for its load if it needs them. `host` is the node driver's address."""
+    def _run_as_job(
+        self, api: Api, command: list[str], progress: Progress, node_driver_address: str
+    ) -> tuple[int, list[Path]]:
+        """Run the command as a Job, with pods for its load if it needs them. The address is empty without a driver."""
         from blinkchamber.load import run_workers
 
         suffix = "" if command[0] == "run" else f"-{command[0]}"
-        folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{suffix}"
+        folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.target}{suffix}"
         options = cluster_selection_options(self.name)
         workers = run_workers.worker_count(command, values.read_deployed(api))
-        job = ReleaseJob(api, command, options, folder=folder, host=host, workers=workers)
+        job = ReleaseJob(
+            api, command, options, folder=folder, node_driver_address=node_driver_address, worker_count=workers
+        )
         with run_workers.worker_pods_beside(api, job, workers, options):
             return follow(api, job, folder, progress)
 
-    def _opened(self) -> Api:
+    def _connect_if_chaos_allowed(self) -> Api:
         """Return the cluster's API; PlatformError unless the platform is there and allows chaos."""
         api = connect(self.name)
         require_chaos_allowed(api)
         return api
 
-    def _refuse_foreign(self, *accepted: str) -> None:
+    def _refuse_foreign_cluster(self, *accepted_owners: str) -> None:
         """Raise PlatformError if the kind cluster's name, or the selected context, leads to another cluster."""
         if (context := os.environ.get(CONTEXT_VARIABLE, "")) not in ("", f"kind-{self.name}"):
             raise PlatformError(f"--target kind means the context kind-{self.name}, not {context}: leave out --context")
-        kind_cluster_owner(self.name, *accepted)
+        kind_cluster_owner(self.name, *accepted_owners)
 
     def _exists(self) -> bool:
-        """Return whether the cluster answers; False if it has no context, and Away if it is unreachable."""
+        """Return whether the cluster answers, and False if it has no context.
+
+        The API's errors pass through: `ApiUnavailable` if it is unreachable, and its subclass `RetryLater` if it is
+        only busy.
+        """
         try:
             connect(self.name).uid()
         except ApiUnavailable as error:
-            if self.kind != KIND or isinstance(error, RetryLater):
+            if self.target != KIND or isinstance(error, RetryLater):
                 raise
             raise ApiUnavailable(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
         except PlatformError:
@@ -215,17 +223,18 @@ class Cluster:
         return True
 
 
-def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
+def _install_release_and_agents(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
     """Install release and agents at the same time, as neither needs the other."""
     from blinkchamber.chart.chart_names import kind_images_file
-    from blinkchamber.cluster.release import Release, values_for_release
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release_values import values_for_release
 
     release = Release(api.cluster, progress)
     if release.helm_status() == "deployed":
         progress("the platform is deployed already")
         if overrides:
             progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
-        allow_chaos(api, values.suite_image(values.read_deployed(api)), options, nightly="", progress=progress)
+        allow_chaos(api, values.suite_image(values.read_deployed(api)), options, nightly_schedule="", progress=progress)
         return
     wanted = values_for_release(api.cluster, overrides, kind_images_file(api.cluster))
     release.prepare(wanted)
@@ -235,14 +244,14 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         agents.result()
 
 
-def kind_cluster_owner(name: str, *accepted: str) -> str:
+def kind_cluster_owner(name: str, *accepted_owners: str) -> str:
     """Return `ours` if BlinkChaos has created the kind cluster of this name, or `none` if there is no such cluster.
 
-    PlatformError for any other answer of whose.sh that is not `accepted`.
+    PlatformError for any other answer of platform/kind/whose.sh that is not among the `accepted_owners`.
     """
     command = [str(SCRIPTS / "../platform/kind/whose.sh"), name]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode and done.stdout.strip() not in accepted:
+    if done.returncode and done.stdout.strip() not in accepted_owners:
         raise PlatformError(done.stderr.strip().rpartition("\n")[2] or f"the engine cannot list the nodes of {name}")
     return done.stdout.strip()
 

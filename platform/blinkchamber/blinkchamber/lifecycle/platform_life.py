@@ -11,14 +11,16 @@ import os
 import time
 from collections.abc import Callable, Iterator
 
-from blinkchamber.chart import capacity, chart_values
+from blinkchamber.chart import alert_webhook, capacity, machine_resources
 from blinkchamber.components import COMPONENT_CLASSES
 from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.local import bring_up as local
+from blinkchamber.local import start_order, tear_down
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host_address
 from blinkchamber.local.preflight import check_system
-from blinkchamber.local.target import LocalTarget, platform_state_folder, refuse_while_held
+from blinkchamber.local.state_folder import platform_state_folder, refuse_while_held
+from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
@@ -35,10 +37,9 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     """Bring a local platform up and wait until every component is redundant; a failure leaves only the logs."""
     check_system()
     began = time.monotonic()
-    machine = capacity.scaled_to_speed(capacity.this_machine())
-    parts = capacity.values_for_fitting_parts(
-        "local", machine, runs_real_zitadel(load_values(overrides))
-    )  # the optional ones that fit
+    machine = machine_resources.scaled_to_speed(machine_resources.this_machine())
+    # The optional ones that fit.
+    parts = capacity.values_for_fitting_parts("local", machine, runs_real_zitadel(load_values(overrides)))
     values = load_values((json.dumps(parts), *overrides))  # the user's values win
     if why := capacity.why_machine_is_too_small(machine, values):
         raise PlatformError(why)
@@ -50,7 +51,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     except BaseException as error:
         with interrupts_ignored():
             local.keep_logs(target.state, error, progress)
-            local.down(name)
+            tear_down.down(name)
         raise
     progress(f"platform {name} is up and redundant after {time.monotonic() - began:.1f} s")
     if prometheus := target.instances("prometheus"):
@@ -62,7 +63,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
 
 def unreachable_webhook(layout: Layout) -> str:
     """Return a warning if the user's webhook is outside the platform's network, which has no route and no DNS."""
-    host = chart_values.webhook_host(layout.values)
+    host = alert_webhook.webhook_host(layout.values)
     is_reachable = not layout.namespaces or host.startswith(f"{layout.prefix}.")
     if not host or is_reachable:
         return ""
@@ -103,7 +104,7 @@ def _remove(name: str, progress: Callable[[str], None]) -> None:
         progress(f"platform {name} stays up: {error}")
         return
     with interrupts_ignored():
-        local.down(name)
+        tear_down.down(name)
     progress(f"platform {name} removed")
 
 
@@ -117,4 +118,4 @@ def _until_redundant(target: Target, component: str) -> None:
         instance = target.instances(component)[-1]
         tail = "\n".join(target.log(instance).splitlines()[-15:])
         message = f"{component} did not become redundant within {REDUNDANT_WITHIN_S:g} s: {why}"
-        raise local.StartFailed(message, instance.name, tail) from None
+        raise start_order.StartFailed(message, instance.name, tail) from None

@@ -54,7 +54,7 @@ def worker_pods_beside(api: Api, run: Job, count: int, options: str) -> Iterator
         with ExitStack() as on_error:
             on_error.callback(run.stop)
             for _ in range(count):
-                worker = ReleaseJob(api, ["load", "--worker-of", run.name], options, beside=run.name)
+                worker = ReleaseJob(api, ["load", "--worker-of", run.name], options, share_node_with=run.name)
                 pods.callback(worker.remove)
                 worker.address()  # waits until the pod runs
             on_error.pop_all()

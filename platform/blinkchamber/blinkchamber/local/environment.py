@@ -30,7 +30,7 @@ def start_script_variables(layout: Layout, state: Path, instance: Instance) -> d
         "INSTANCE": instance.name,
         "ADDRESS": instance.address,
         "PORT": str(instance.port),
-        "PEERS": layout.listed(instance.component),
+        "PEERS": layout.names_and_addresses(instance.component),
         "DATA": str(home / "data"),
         "SECRETS": str(home / "secrets"),
         "TLS": str(home / "tls"),
@@ -45,9 +45,9 @@ def start_script_variables(layout: Layout, state: Path, instance: Instance) -> d
         variables["SENTINEL_AUTH"] = "true"
     if layout.uses_edge(instance.component):
         variables |= _edge_variables(layout)
-    variables |= layout.reached(instance.component)  # the servers to which it connects
+    variables |= layout.dependency_variables(instance.component)
     variables |= components.COMPONENT_CLASSES[instance.component].variables(layout, instance)
-    return variables | {name: str(setting) for name, setting in layout.settings(instance).items()}
+    return variables | {name: str(setting) for name, setting in layout.chosen_variables(instance).items()}
 
 
 def _tls_variables(home: Path) -> dict[str, str]:
@@ -105,7 +105,7 @@ def hosts_file_text(layout: Layout, instance: Instance) -> str:
 def switch_user_prefix(layout: Layout, instance: Instance) -> list[str]:
     """Return the prefix that runs an optional server as its user. The core's start scripts switch by themselves."""
     user = system_user_of(instance)
-    is_optional = bool(layout.entry(instance.component))
+    is_optional = bool(layout.optional_server_values(instance.component))
     if not user or not is_optional:
         return []
     return ["setpriv", "--reuid", user, "--regid", str(pwd.getpwnam(user).pw_gid), "--init-groups"]

@@ -1,11 +1,10 @@
-"""Derives the instances of a local platform from the chart's values: their names, addresses, secrets and host names.
+"""Derives the instances (servers) of a local platform from the chart's values: names, addresses, secrets and hosts.
 
-Each component class lists its `InstanceGroup`s, which are like StatefulSets: Redis has one of masters and one of
-replicas. Optional servers are described below the key `servers` of the values; `Layout.entry` returns such a
-description.
+A component is one kind of server. Its class lists its `InstanceGroup`s, which are like StatefulSets: Redis has one of
+masters and one of replicas. A Redis set is a master with its replicas. The edge is the HAProxy in front of all servers.
 
-Each optional server belongs to a `part`, such as `mail`, which the values switch on or off. A Redis set is a master
-with its replicas. The edge is the HAProxy in front of all servers.
+The values describe the core servers under keys of their own. Optional servers are described below `servers`, and each
+belongs to a `part`, such as `mail`, which the values switch on or off.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from blinkchamber.local import unpacked
 from chaosblink.components import Server
 from chaosblink.instances import Instance, PlatformError
 
-TLS_NAMES = {
+OPTIONAL_TLS_HOSTS = {
     "identity": (identity.HOST,),
     "postgresql": (),
     "pgpool": (EDGE_HOST,),
@@ -32,7 +31,7 @@ TLS_NAMES = {
     "backup": (),
 }
 """Servers that speak TLS if `tls.everywhere` is set, and their names for clients that use the edge."""
-COMPONENTS = tuple(components.COMPONENT_CLASSES)
+COMPONENT_NAMES = tuple(components.COMPONENT_CLASSES)
 FIRST_FREE_OCTET = 200
 """Lowest last octet of the addresses for servers whose module names none."""
 REQUIRED_PARTS = ("zitadel", "vault", "vault.setup", "edge")
@@ -58,7 +57,7 @@ def value_at(values: dict[str, Any], dotted: str) -> Any:
     return node
 
 
-def _count(values: dict[str, Any], dotted: str) -> int:
+def _replica_count(values: dict[str, Any], dotted: str) -> int:
     """Return how many instances the values ask for, or the default if a stored platform has no valid number."""
     try:
         return int(value_at(values, dotted))
@@ -82,43 +81,48 @@ class Layout:
         return f"{self.prefix}.0/24" if self.namespaces else "127.0.0.0/8"
 
     def instances(self, component: str | None = None) -> list[Instance]:
-        """Return all instances, or one component's, in order of name."""
+        """Return all instances, or one component's, in order of name.
+
+        A group's addresses begin at its `first_octet`. The groups without one follow each other from FIRST_FREE_OCTET
+        on.
+        """
         instances = []
         next_free = FIRST_FREE_OCTET
-        for server in components.COMPONENT_CLASSES.values():
-            for group in server.groups:
-                size = self._size(server, group)
-                first_octet = group.first or next_free
-                if not group.first:
+        for server_class in components.COMPONENT_CLASSES.values():
+            for group in server_class.groups:
+                size = self._group_size(server_class, group)
+                first_octet = group.first_octet or next_free
+                if not group.first_octet:
                     next_free += size
-                instances += [self._instance(server, group, first_octet, number) for number in range(size)]
+                instances += [self._instance(server_class, group, first_octet, number) for number in range(size)]
         if component is not None:
             instances = [each for each in instances if each.component == component]
         return sorted(instances, key=lambda each: each.name)
 
-    def _size(self, server: type[Server], group: InstanceGroup) -> int:
+    def _group_size(self, server_class: type[Server], group: InstanceGroup) -> int:
         """Return a group's size; each Redis master has a replica, because it cannot fail over without one."""
-        if not group.replicas:  # an optional server
-            return int(self.entry(server.name).get("replicaCount", 0))
-        count = _count(self.values, group.replicas)
-        return max(count, self._redis_sets) if group.stem == "redis-replica" else count
+        if not group.replicas_key:  # only the core's groups have a key for their size
+            return int(self.optional_server_values(server_class.name).get("replicaCount", 0))
+        count = _replica_count(self.values, group.replicas_key)
+        return max(count, self._redis_set_count) if group.stem == "redis-replica" else count
 
     @property
-    def _redis_sets(self) -> int:
-        return max(1, _count(self.values, "redis.master.replicaCount"))
+    def _redis_set_count(self) -> int:
+        return max(1, _replica_count(self.values, "redis.master.replicaCount"))
 
-    def _instance(self, server: type[Server], group: InstanceGroup, first_octet: int, number: int) -> Instance:
+    def _instance(self, server_class: type[Server], group: InstanceGroup, first_octet: int, number: int) -> Instance:
         """Return an instance; a Redis server's ordinal is that of its set, and the sets share the replicas."""
         name = f"{group.stem}-{number}"
-        ordinal = number % self._redis_sets if server.has_sets else number
-        block, offset = divmod(number, group.room)  # a group that outgrows its addresses continues 100 higher
+        ordinal = number % self._redis_set_count if server_class.has_sets else number
+        # A group that outgrows its addresses continues 100 higher.
+        block, offset = divmod(number, group.consecutive_addresses)
         address = f"{self.prefix}.{first_octet + offset + 100 * block}"
         node = f"{self.name}-{name}" if self.namespaces else name  # the name of its network namespace
-        return Instance(name, server.name, ordinal, address, self.port(server), node)
+        return Instance(name, server_class.name, ordinal, address, self.port(server_class), node)
 
-    def entry(self, component: str) -> dict[str, Any]:
-        """Return a component's description below `servers`; empty if it has none, or does not run here."""
-        return {} if component in self.left_out else self._switched_on(component)
+    def optional_server_values(self, component: str) -> dict[str, Any]:
+        """Return a component's values below `servers`; empty for a core server, or one that does not run here."""
+        return {} if component in self.left_out else self._values_if_switched_on(component)
 
     @property
     def left_out(self) -> list[str]:
@@ -129,41 +133,48 @@ class Layout:
         """
         with_packages = [name for name in components.COMPONENT_CLASSES if unpacked.packages_to_unpack(name)]
         impossible = [name for name in with_packages if not (self.namespaces and unpacked.supports_this_debian(name))]
-        impossible_parts = {self._switched_on(name).get("part") for name in impossible}
-        return [name for name in with_packages if self._switched_on(name).get("part") in impossible_parts]
+        impossible_parts = {self._values_if_switched_on(name).get("part") for name in impossible}
+        return [name for name in with_packages if self._values_if_switched_on(name).get("part") in impossible_parts]
 
-    def _switched_on(self, component: str) -> dict[str, Any]:
+    def _values_if_switched_on(self, component: str) -> dict[str, Any]:
         """Return a component's description below `servers`; empty if it has none, or if its part is switched off."""
-        entry: dict[str, Any] = self.values.get("servers", {}).get(component, {})
-        part = self.values.get(entry.get("part", ""), {})
-        return entry if part.get("enabled", True) else {}
+        server_values: dict[str, Any] = self.values.get("servers", {}).get(component, {})
+        part = self.values.get(server_values.get("part", ""), {})
+        return server_values if part.get("enabled", True) else {}
 
-    def reached(self, component: str) -> dict[str, str]:
+    def dependency_variables(self, component: str) -> dict[str, str]:
         """Return a variable such as VAULT_SERVERS for each component that this one connects to."""
-        names = {place.partition(":")[0] for place in self.entry(component).get("reaches", ())}  # `edge:5432`
-        return {f"{name.upper()}_SERVERS": self.listed(name) for name in names}
+        # `edge:5432`.
+        names = {address.partition(":")[0] for address in self.optional_server_values(component).get("reaches", ())}
+        return {f"{name.upper()}_SERVERS": self.names_and_addresses(name) for name in names}
 
-    def settings(self, instance: Instance) -> dict[str, Any]:
+    def chosen_variables(self, instance: Instance) -> dict[str, Any]:
         """Return the variables that the values give the instance's start script."""
-        key = group_of(instance).env
-        return dict(value_at(self.values, key) if key else self.entry(instance.component).get("env", {}))
+        key = group_of(instance).env_key
+        return dict(
+            value_at(self.values, key) if key else self.optional_server_values(instance.component).get("env", {})
+        )
 
     def secrets(self, instance: Instance) -> tuple[str, ...]:
         """Return the names of the files that the instance's start script finds in $SECRETS."""
         group = group_of(instance)
-        databases = value_at(self.values, group.databases) if group.databases else ()
+        databases = value_at(self.values, group.databases_key) if group.databases_key else ()
         passwords = (f"{name}-password" for name in databases)
-        return (*group.secrets, *passwords, *self.entry(instance.component).get("secrets", ()))
+        return (*group.secrets, *passwords, *self.optional_server_values(instance.component).get("secrets", ()))
 
-    def host_names(self, component: str) -> tuple[str, ...]:
+    def certificate_hosts(self, component: str) -> tuple[str, ...]:
         """Return the names in a component's certificate; none where it speaks no TLS."""
-        uses_optional_tls = self.speaks_tls_everywhere and component in TLS_NAMES
-        own = (component, *TLS_NAMES[component]) if uses_optional_tls else ()
-        return (*components.COMPONENT_CLASSES[component].certificate, *self.entry(component).get("hosts", ()), *own)
+        uses_optional_tls = self.speaks_tls_everywhere and component in OPTIONAL_TLS_HOSTS
+        own = (component, *OPTIONAL_TLS_HOSTS[component]) if uses_optional_tls else ()
+        return (
+            *components.COMPONENT_CLASSES[component].certificate,
+            *self.optional_server_values(component).get("hosts", ()),
+            *own,
+        )
 
-    def addresses(self, instance: Instance) -> list[str]:
+    def certificate_addresses(self, instance: Instance) -> list[str]:
         """Return the addresses in an instance's certificate, with the edge's if clients connect through it."""
-        edges = self.edges if TLS_NAMES.get(instance.component) else []
+        edges = self.edges if OPTIONAL_TLS_HOSTS.get(instance.component) else []
         return [instance.address, *(edge.address for edge in edges)]
 
     @property
@@ -173,15 +184,17 @@ class Layout:
 
     def uses_edge(self, component: str) -> bool:
         """Return whether a component connects to PostgreSQL, Redis or Vault through the edge."""
-        reached = self.entry(component).get("reaches", ())
-        return components.COMPONENT_CLASSES[component].uses_edge or any(place.startswith("edge:") for place in reached)
+        dependencies = self.optional_server_values(component).get("reaches", ())
+        return components.COMPONENT_CLASSES[component].uses_edge or any(
+            address.startswith("edge:") for address in dependencies
+        )
 
-    def port(self, server: type[Server]) -> int:
+    def port(self, server_class: type[Server]) -> int:
         """Return the port, or 8443 where no server may bind one below 1024."""
         may_bind_low_ports = self.namespaces or os.geteuid() == 0
-        return 8443 if server.port < 1024 and not may_bind_low_ports else server.port
+        return 8443 if server_class.port < 1024 and not may_bind_low_ports else server_class.port
 
-    def listed(self, component: str, stem: str = "") -> str:
+    def names_and_addresses(self, component: str, stem: str = "") -> str:
         """Return `name=address name=address`, the form that start scripts read."""
         chosen = [each for each in self.instances(component) if each.name.startswith(stem)]
         return " ".join(f"{instance.name}={instance.address}" for instance in chosen)

@@ -1,12 +1,8 @@
-"""Builds a local platform's network, partitions it, and removes it again.
+"""Builds a local platform's network, and removes it again.
 
 Each instance (one server) gets a network namespace, whose name is its `node`. All are joined by a bridge, where
-nftables rules drop packets. The bridge has a namespace of its own, because a Docker daemon makes the host drop
-bridged frames. A platform without namespaces uses loopback addresses instead.
-
-A platform owns a /24, whose first three octets are its `prefix`. It comes from 198.18.0.0/15, which RFC 2544
-reserves for testing; we avoid the parts that a proxy on this machine uses. A blackhole route for the /24 keeps its
-packets from leaving by the host's default route.
+nftables rules can drop packets (packet_filter.py). The bridge has a namespace of its own, because a Docker daemon makes
+the host drop bridged frames. The platform owns a /24, whose first three octets are `layout.prefix`.
 """
 
 from __future__ import annotations
@@ -16,34 +12,17 @@ import json
 import os
 import subprocess
 import zlib
-from collections.abc import Callable, Iterator
-from functools import partial
-from ipaddress import IPv4Network
 from pathlib import Path
-from typing import Any
-
-import psutil
 
 from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.hosts import rules
 from chaosblink.system.environment import server_environment
 from chaosblink.system.state import state_root
 
 TABLE = "bridge chaosblink"
 """Family and name of the nftables table with the rules that drop packets."""
-LOSS_COMMENT_SUFFIX = " loss"
-"""Ends the comment of the rules that drop only a share of the packets."""
-ADDRESS_RANGES = ("198.18.0.0/16", "198.19.192.0/18")
-"""Ranges of the platforms' /24s. The second, unused by kind, serves if something else uses the first."""
-FIRST_HOST_ADDRESS = "198.18.0.254"
-"""The host's address in the first platform's network."""
 INTERFACE_PREFIX = "blink"
 """Prefix of the host's interfaces into bridges."""
-DEAD_END_ROUTES = ("blackhole", "prohibit", "throw", "unreachable")
-"""Types of routes that lead to no network: a platform's own, and those of an office's packet filter."""
-SHORTEST_PREFIX = 8
-"""Length of the shortest prefix that counts as a network: VPNs often split their default route in two."""
 
 KERNEL_FEATURES_SCRIPT = f"""
 ip link add bridge type bridge
@@ -80,53 +59,6 @@ def error_in_scratch_namespace(script: str) -> str:
     return next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
 
 
-def is_in_use(prefix: str) -> bool:
-    """Return whether a platform's /24 is in use: a route of the host leads there, or a server listens there."""
-    if prefix.startswith("127."):
-        addresses = [socket.laddr.ip for socket in psutil.net_connections("tcp") if socket.laddr]
-        return any(address.startswith(f"{prefix}.") for address in addresses)
-    return _ip("route", "show", "root", f"{prefix}.0/24") != ""
-
-
-def candidate_prefixes() -> Iterator[str]:
-    """Yield the prefix of each /24 in those `ADDRESS_RANGES` that this machine uses for nothing else.
-
-    One foreign route rules out a whole range: a proxy's tunnel has a route for one address, but maps web sites to
-    all others of that range.
-    """
-    others = _foreign_networks(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
-    for range_ in map(IPv4Network, ADDRESS_RANGES):
-        if not any(range_.overlaps(other) for other in others):
-            yield from (str(subnet).rpartition(".")[0] for subnet in range_.subnets(new_prefix=24))
-
-
-def next_host_address() -> str:
-    """Return the host's own address in the network of the next platform."""
-    with contextlib.suppress(OSError, PlatformError):  # without `ip` there is none yet
-        return next((f"{prefix}.254" for prefix in candidate_prefixes() if not is_in_use(prefix)), FIRST_HOST_ADDRESS)
-    return FIRST_HOST_ADDRESS
-
-
-def _foreign_networks(routes: list[dict[str, Any]]) -> list[IPv4Network]:
-    """Return the networks of the routes that belong to no platform."""
-    real = [
-        route
-        for route in routes
-        if route.get("type") not in DEAD_END_ROUTES and not route.get("dev", "").startswith(INTERFACE_PREFIX)
-    ]
-    networks = [IPv4Network(route["dst"], strict=False) for route in real if route["dst"] != "default"]
-    return [network for network in networks if network.prefixlen >= SHORTEST_PREFIX]
-
-
-def claim_prefix(prefix: str) -> bool:
-    """Add the blackhole route for a platform's /24; false if another platform was faster."""
-    try:
-        _ip("route", "add", "blackhole", f"{prefix}.0/24", "metric", "9999")
-    except PlatformError:
-        return False
-    return True
-
-
 def create(layout: Layout) -> None:
     """Create the bridge, a namespace per instance, and the host's interface to it; the /24 is already claimed."""
     bridge = bridge_namespace(layout)
@@ -134,7 +66,7 @@ def create(layout: Layout) -> None:
     _ip_batch(
         f"netns add {bridge}",
         f"link add {interface} type veth peer name host netns {bridge}",
-        f"link set {interface} alias {_alias(layout)}",
+        f"link set {interface} alias {_interface_alias(layout)}",
         f"address add {host_address(layout)}/24 dev {interface}",
         f"link set {interface} up",
     )
@@ -148,8 +80,10 @@ def create(layout: Layout) -> None:
         _ip_batch(*_attach_to_bridge(port), node=bridge)
         _ip_batch("link set lo up", f"address add {instance.address}/24 dev eth0", "link set eth0 up", node=node)
         # The edge binds port 443 without root's rights.
-        _run([*nsenter_prefix(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
-    _nft(bridge, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}")
+        run_checked([*nsenter_prefix(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
+    run_nft(
+        bridge, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}"
+    )
 
 
 def _attach_to_bridge(port: str) -> tuple[str, str]:
@@ -165,10 +99,10 @@ def destroy(layout: Layout) -> None:
     commands.append(f"netns delete {bridge_namespace(layout)}")
     for command in commands:
         with contextlib.suppress(PlatformError):
-            _ip(*command.split())
+            run_ip(*command.split())
 
 
-def _alias(layout: Layout) -> str:
+def _interface_alias(layout: Layout) -> str:
     """Return the alias of a platform's interface. It tells platforms with different state folders apart."""
     return f"{layout.name}@{zlib.crc32(os.fsencode(state_root().resolve())):08x}"
 
@@ -177,11 +111,11 @@ def _interfaces_of_other_platforms(layout: Layout) -> dict[str, str]:
     """Return the interfaces of other platforms, each with the platform's name."""
     aliases = {}
     with contextlib.suppress(PlatformError):
-        aliases = {link["ifname"]: link.get("ifalias", "") for link in json.loads(_ip("-json", "link", "show"))}
+        aliases = {link["ifname"]: link.get("ifalias", "") for link in json.loads(run_ip("-json", "link", "show"))}
     others = {
         interface: alias
         for interface, alias in aliases.items()
-        if interface.startswith(INTERFACE_PREFIX) and alias not in ("", _alias(layout))
+        if interface.startswith(INTERFACE_PREFIX) and alias not in ("", _interface_alias(layout))
     }
     return {interface: alias.partition("@")[0] for interface, alias in others.items()}
 
@@ -227,80 +161,37 @@ def namespace_inode(node: str) -> int:
     return place.stat().st_ino if place.exists() else 0
 
 
-def partition(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
-    """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
-    spared = "" if clients else host_address(layout)
-    drops = [rules.bridge_drop_rule(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
-    _add_rules(layout, drops, instance.name)
-
-
-def lose_packets(layout: Layout, instance: Instance, percent: int) -> None:
-    """Drop and count a random share of the frames to and from an instance."""
-    drops = [rules.bridge_drop_rule(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
-    _add_rules(layout, drops, instance.name + LOSS_COMMENT_SUFFIX)
-
-
-def _add_rules(layout: Layout, drops: list[str], comment: str) -> None:
-    _nft(bridge_namespace(layout), "\n".join(f'add rule {TABLE} cut {drop} comment "{comment}"' for drop in drops))
-
-
 def nft(instance: Instance, script: str) -> str:
     """Run nft in an instance's own namespace, and return its output."""
-    return _run([*nsenter_prefix(instance.node), "nft", "-f", "-"], script)
+    return run_checked([*nsenter_prefix(instance.node), "nft", "-f", "-"], script)
 
 
 def run_shell(instance: Instance, commands: str) -> str:
     """Run shell commands in an instance's own namespace, and return their output."""
-    return _run([*nsenter_prefix(instance.node), "sh"], commands).strip()
+    return run_checked([*nsenter_prefix(instance.node), "sh"], commands).strip()
 
 
 def routes(instance: Instance) -> str:
     """Return the routing table of an instance."""
-    return _ip("-netns", instance.node, "route")
+    return run_ip("-netns", instance.node, "route")
 
 
-def heal(layout: Layout, instance: Instance, comment_suffix: str = "") -> None:
-    """Remove an instance's rules: those of `partition` or, with `LOSS_COMMENT_SUFFIX`, those of `lose_packets`."""
-    prepare_heal(layout, instance, comment_suffix)()
-
-
-def prepare_heal(layout: Layout, instance: Instance, comment_suffix: str = "") -> Callable[[], None]:
-    """Look up the rules that `heal` removes, and return the function that removes them all in one step."""
-    script = "\n".join(
-        f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, comment_suffix)
-    )
-    return partial(_nft, bridge_namespace(layout), script) if script else lambda: None
-
-
-def dropped_packets(layout: Layout, instance: Instance, comment_suffix: str = "") -> int | None:
-    """Return how many packets an instance's rules have dropped; None without rules. The suffix is as in `heal`."""
-    if not (its_rules := _rules(layout, instance, comment_suffix)):
-        return None
-    return sum(part["counter"]["packets"] for rule in its_rules for part in rule["expr"] if "counter" in part)
-
-
-def _rules(layout: Layout, instance: Instance, comment_suffix: str) -> list[dict]:
-    """Return an instance's rules, which are recognised by their comment."""
-    listing = json.loads(
-        _run([*nsenter_prefix(bridge_namespace(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"])
-    )
-    found = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
-    return [rule for rule in found if rule.get("comment") == instance.name + comment_suffix]
-
-
-def _nft(bridge: str, script: str) -> None:
-    _run([*nsenter_prefix(bridge), "nft", "-f", "-"], script)
+def run_nft(namespace: str, script: str) -> None:
+    """Run an nftables script in a network namespace."""
+    run_checked([*nsenter_prefix(namespace), "nft", "-f", "-"], script)
 
 
 def _ip_batch(*commands: str, node: str = "") -> None:
-    _run(["ip", *(["-netns", node] if node else []), "-batch", "-"], "\n".join(commands))
+    """Run commands of `ip` in the namespace `node`, or else on the host."""
+    run_checked(["ip", *(["-netns", node] if node else []), "-batch", "-"], "\n".join(commands))
 
 
-def _ip(*arguments: str) -> str:
-    return _run(["ip", *arguments])
+def run_ip(*arguments: str) -> str:
+    """Run iproute2's `ip` on the host, and return its output."""
+    return run_checked(["ip", *arguments])
 
 
-def _run(command: list[str], stdin: str = "") -> str:
+def run_checked(command: list[str], stdin: str = "") -> str:
     """Return what a command printed; PlatformError when it fails."""
     done = subprocess.run(command, env=server_environment(), input=stdin, capture_output=True, text=True, check=False)
     if done.returncode:

@@ -1,7 +1,7 @@
-"""The requirements of a local platform: `up` refuses to start without them, and `doctor` reports them.
+"""Checks the requirements of a local platform: `up` refuses to start without them, and `doctor` reports them.
 
-An obstacle is a sentence on why a requirement is not met, and is empty if it is met. `namespaces` says whether each
-server gets a network namespace; otherwise they use loopback addresses.
+Each `_..._obstacle` function returns a sentence on why its requirement is not met, or an empty string if it is met.
+`uses_namespaces` says whether each server gets a network namespace; otherwise they use loopback addresses.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Collection
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
@@ -21,36 +20,16 @@ from typing import Any
 import psutil
 
 from blinkchamber.components import COMPONENT_CLASSES
-from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.local import network
+from blinkchamber.local.debian_packages import CONTAINER_HINT, how_to_install, missing_packages, output_or_empty
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.target import platform_state_folder
+from blinkchamber.local.state_folder import platform_state_folder
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
 from chaosblink.system import text_files
 from chaosblink.system.environment import server_environment
-from chaosblink.system.locations import IN_CHECKOUT
 from chaosblink.system.state import nearest_existing, state_root, user_name, why_unwritable
-
-PACKAGE_BY_PROGRAM = {
-    "redis-server": "redis-server",
-    "redis-cli": "redis-server",
-    "pgpool": "pgpool2",
-    "haproxy": "haproxy",
-    "curl": "curl",
-    "jq": "jq",
-    "nft": "nftables",
-    "ip": "iproute2",
-    "nsenter": "util-linux",
-    "sysctl": "procps",
-}
-"""Program -> Debian package. PostgreSQL and repmgr are looked for by their versioned directory."""
-
-NAMESPACE_PROGRAMS = ("nft", "ip", "nsenter", "sysctl")
-"""Programs that a platform on loopback addresses does not need."""
-
-_CONTAINER_HINT = "in a checkout, `make chaos-container` runs it in a privileged Debian container"
 
 MAX_STATE_PATH_LENGTH = 107 - len("/instances/pgpool-0/data/run/.s.PGSQL.9898")
 """Characters of a platform's folder: the kernel limits the paths of the sockets in it."""
@@ -63,63 +42,10 @@ MIN_FREE_MIB = 300
 """MiB that a platform writes until it is up, without optional parts."""
 
 
-def missing_packages(namespaces: bool, components: Collection[str] = tuple(COMPONENT_CLASSES)) -> list[str]:
-    """Return the Debian packages that a platform with these components still needs, in order of name."""
-    path = server_environment()["PATH"]
-    needed = {
-        program: package
-        for program, package in PACKAGE_BY_PROGRAM.items()
-        if namespaces or program not in NAMESPACE_PROGRAMS
-    }
-    if "backup" in components:
-        needed["pgbackrest"] = "pgbackrest"
-    # A program of the same name on the PATH, installed in another way, does as well as the package.
-    needed |= {package: package for package in _not_installed(servers_packages(components))}
-    missing = {package for program, package in needed.items() if not shutil.which(program, path=path)}
-    if not pg_bin():
-        missing |= _postgresql_packages()
-    return sorted(missing)
-
-
-def servers_packages(components: Collection[str] = ("*",)) -> set[str]:
-    """Return the packages in the lines `# Debian packages: ...` of these components' start scripts (default: all)."""
-    scripts = [script for component in components for script in CHART.glob(f"files/{component}/start.sh")]
-    lines = [line for script in scripts for line in re.findall(r"^# Debian packages: (.*)", script.read_text(), re.M)]
-    return {package for line in lines for package in line.split()}
-
-
-def _not_installed(packages: set[str]) -> set[str]:
-    """Return those that dpkg lacks; none without dpkg, where packages have other names."""
-    if not packages or not shutil.which("dpkg-query"):
-        return set()
-    listed = _output("dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package}\\n", *packages)
-    return packages - set(re.findall(r"(?m)^installed (.+)", listed))
-
-
-def _postgresql_packages() -> set[str]:
-    """Return the versioned packages of PostgreSQL and repmgr in this Debian; unversioned ones if apt has no lists."""
-    package = re.search(r"(?m) (postgresql-\d+)$", _output("apt-cache", "depends", "postgresql"))
-    return {package[1], f"{package[1]}-repmgr"} if package else {"postgresql", "repmgr"}
-
-
-def _output(*command: str) -> str:
-    try:
-        return subprocess.run(command, env=server_environment(), capture_output=True, text=True, check=False).stdout
-    except FileNotFoundError:
-        return ""
-
-
-def how_to_install() -> str:
-    """Return the next step if packages are missing. Unlike apt-get, our installer starts none of their services."""
-    if not shutil.which("apt-get"):
-        return f"the local platform needs Debian's packages; {_CONTAINER_HINT}"
-    return f"run `{'make' if IN_CHECKOUT else 'chaosblink'} packages`"
-
-
 def check_system() -> None:
     """Raise PlatformError unless this is Linux."""
     if (system := platform.system()) != "Linux":
-        raise PlatformError(f"BlinkChamber needs Linux, and this is {system}; {_CONTAINER_HINT}")
+        raise PlatformError(f"BlinkChamber needs Linux, and this is {system}; {CONTAINER_HINT}")
 
 
 def check_and_choose_namespaces(
@@ -132,37 +58,41 @@ def check_and_choose_namespaces(
     """
     check_system()
     text_files.check_path_encoding(platform_state_folder(name), sys.prefix, CHART)
-    namespaces = _choose_namespaces(network_kind)
-    planned = Layout(name, values, "", namespaces).instances() if values else []
-    if missing := missing_packages(namespaces, {each.component for each in planned}):
+    uses_namespaces = _choose_namespaces(network_kind)
+    planned = Layout(name, values, prefix="", namespaces=uses_namespaces).instances() if values else []
+    if missing := missing_packages(uses_namespaces, {each.component for each in planned}):
         raise PlatformError(f"missing packages: {' '.join(missing)}; {how_to_install()}")
-    if why := next(filter(None, obstacles_by_requirement(name, namespaces).values()), ""):
+    if why := next(filter(None, obstacles_by_requirement(name, uses_namespaces).values()), ""):
         raise PlatformError(why)
-    return namespaces
+    return uses_namespaces
 
 
 def _choose_namespaces(network_kind: str) -> bool:
+    """Return whether the servers get namespaces; PlatformError if the user demands them, and they are impossible."""
     if network_kind == "loopback":
         return False
+    why_impossible = _namespaces_obstacle()
+    if network_kind == "namespaces" and why_impossible:
+        raise PlatformError(f"--network namespaces: {why_impossible}; `--network loopback` needs none")
+    return not why_impossible
+
+
+def _namespaces_obstacle() -> str:
     if os.geteuid() != 0:
-        refusal = "only root can make them"
-    elif missing_packages(namespaces=True, components=()) and network.namespaces_possible():
-        refusal = ""  # the full trial needs those packages, so let `check_and_choose_namespaces` report them as missing
-    else:
-        refusal = network.why_no_namespaces()
-    if network_kind == "namespaces" and refusal:
-        raise PlatformError(f"--network namespaces: {refusal}; `--network loopback` needs none")
-    return not refusal
+        return "only root can make them"
+    if missing_packages(namespaces=True, components=()) and network.namespaces_possible():
+        return ""  # the full trial needs those packages, so the caller goes on and reports them as missing
+    return network.why_no_namespaces()
 
 
-def obstacles_by_requirement(name: str, namespaces: bool) -> dict[str, str]:
+def obstacles_by_requirement(name: str, uses_namespaces: bool) -> dict[str, str]:
     """Return for each need of a platform of this name why it is not met, and the next step; empty if it is met."""
     return {
         "a user with a name": _user_obstacle(),
         "a folder for the state": _state_folder_obstacle(name),
         "the servers' users": _server_users_obstacle(),
         f"Redis {MIN_REDIS_VERSION} or later": _redis_obstacle(),
-        "free ports": "" if namespaces else _port_obstacle(),
+        "free ports": "" if uses_namespaces else _port_obstacle(),
     }
 
 
@@ -180,12 +110,12 @@ def why_volume_cannot_mount() -> str:
 
 
 def _redis_obstacle() -> str:
-    version = re.search(r" v=((\d+)[\d.]*)", _output("redis-server", "--version"))
+    version = re.search(r" v=((\d+)[\d.]*)", output_or_empty("redis-server", "--version"))
     if not version or int(version[2]) >= MIN_REDIS_VERSION:
         return ""
     return (
         f"the local platform needs Redis {MIN_REDIS_VERSION} or later, and this system has {version[1]}: "
-        f"add Redis's own repository (redis.io/docs/install) and upgrade it; {_CONTAINER_HINT}"
+        f"add Redis's own repository (redis.io/docs/install) and upgrade it; {CONTAINER_HINT}"
     )
 
 
@@ -213,32 +143,32 @@ def _state_folder_obstacle(name: str) -> str:
     return f"the platform's state cannot be in {folder}: {why}; CHAOSBLINK_STATE=FOLDER puts it elsewhere"
 
 
-def _file_system_obstacle(place: Path) -> str:
+def _file_system_obstacle(folder: Path) -> str:
     """Return what is wrong with the file system of a writable folder."""
-    system = os.statvfs(place)
-    if system.f_flag & os.ST_NOEXEC:
-        return f"{place} is mounted noexec, and programs are started there"
-    free = system.f_bavail * system.f_frsize / 2**20
-    return f"{place} has {free:.0f} MiB left, and {MIN_FREE_MIB} are needed" if free < MIN_FREE_MIB else ""
+    file_system = os.statvfs(folder)
+    if file_system.f_flag & os.ST_NOEXEC:
+        return f"{folder} is mounted noexec, and programs are started there"
+    free_mib = file_system.f_bavail * file_system.f_frsize / 2**20
+    return f"{folder} has {free_mib:.0f} MiB left, and {MIN_FREE_MIB} are needed" if free_mib < MIN_FREE_MIB else ""
 
 
 def _server_users_obstacle() -> str:
     """Return why the users of the servers that root starts cannot work here."""
     if os.geteuid() != 0:
         return ""
-    place = nearest_existing(state_root())  # the nearest folder that exists
+    folder = nearest_existing(state_root())  # the nearest folder that exists
     users = {group.user for server_class in COMPONENT_CLASSES.values() for group in server_class.groups if group.user}
     for user in sorted(users):
         try:
             group = pwd.getpwnam(user).pw_gid
-            enters = subprocess.run(["test", "-x", place], user=user, group=group, extra_groups=[], check=False)
+            entering = subprocess.run(["test", "-x", folder], user=user, group=group, extra_groups=[], check=False)
         except KeyError:
             continue  # its package is missing, which `missing_packages` reports
         except PermissionError:
             return f"root may not switch to the user {user} here: add SETUID and SETGID, or use another user"
-        if enters.returncode:
+        if entering.returncode:
             return (
-                f"a server runs as {user}, who may not enter {place}: "
+                f"a server runs as {user}, who may not enter {folder}: "
                 "leave out CHAOSBLINK_STATE, or name a folder that all users may enter"
             )
     return ""

@@ -27,10 +27,10 @@ from chaosblink.waiting import until, wait_or_fail
 
 
 def write_supervisor_configuration(layout: Layout, state: Path) -> None:
-    """Write supervisord.conf with one program per instance, none of them started.
+    """Write supervisord.conf into the platform's folder `state`, with one stopped program for each instance (server).
 
-    Each program is a script that execs the instance, because supervisord's syntax cannot express every value. It
-    leaves its pid in `programs/NAME.pid`, where the output of `chaosblink describe` says to find it.
+    Each program is a script that execs the instance, because supervisord's syntax cannot express every value. It leaves
+    its pid in `programs/NAME.pid`, where the output of `chaosblink describe` says to find it.
     """
     # the namespace frees the shared memory and semaphores of a killed server, as a pod does
     own_ipc = ["unshare", "--ipc"] if layout.namespaces else []
@@ -61,7 +61,11 @@ def _nice_prefix(layout: Layout, instance: Instance) -> list[str]:
     preferred = ("edge", "identity", "pgpool", "postgresql", "redis", "sentinel", "vault")
     if instance.component in preferred and os.geteuid() == 0:
         return ["nice", "-n", "-10"]
-    return ["nice", "-n", "5"] if layout.entry(instance.component).get("part") in ("monitoring", "backup") else []
+    return (
+        ["nice", "-n", "5"]
+        if layout.optional_server_values(instance.component).get("part") in ("monitoring", "backup")
+        else []
+    )
 
 
 ALIVE_STATES = ("STARTING", "RUNNING", "STOPPING")
@@ -149,7 +153,7 @@ class Supervisor:
             daemon = psutil.Process(int((self._state / "supervisord.pid").read_text()))
             if str(self._state) in " ".join(daemon.cmdline()):  # else another program has got that pid since
                 daemon.kill()
-                # a container's init often does not reap: a zombie counts as gone
+                # A container's init often does not reap its children. A zombie has no start time here, and is gone.
                 until(lambda: start_tick(daemon.pid) is None, within=5, what="supervisord is gone", every=0.05)
 
     def _call(self, method: str, *arguments: Any, tolerate: int | None = None) -> Any:

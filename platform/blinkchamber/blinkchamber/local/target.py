@@ -1,133 +1,35 @@
-"""The `Target` of a local BlinkChamber, and the files and locks that record its state.
+"""The `Target` of a local BlinkChamber: the engine's view of the platform under test, through which it injects faults.
 
-A local platform runs all its servers on this machine under supervisord, each in its own network namespace if possible,
-and otherwise on its own loopback address. Its `Layout` has the servers' names and addresses, and is stored in
-platform.json in the platform's state folder.
-
-A `Target` is the engine's view of the platform under test. An instance is one server, and the edge is the HAProxy in
-front of all of them.
+All servers (instances) run on this machine under supervisord. If `layout.namespaces` is true, each has its own network
+namespace, which is named by its `node`; otherwise it has a loopback address, and cannot be partitioned. The `Layout`
+has their names and addresses. The edge is the HAProxy in front of all of them.
 """
 
 from __future__ import annotations
 
-import contextlib
-import fcntl
-import json
 import os
 import shutil
-from collections.abc import Callable, Iterator
-from dataclasses import asdict
+from collections.abc import Callable
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import psutil
 
 from blinkchamber.chart.chart_names import NODE_FAULT_PREFIX
 from blinkchamber.chart_target import ChartTarget
-from blinkchamber.local import network, reachability
+from blinkchamber.local import network, packet_filter, reachability
 from blinkchamber.local.environment import enter_instance_prefix, start_script_variables
 from blinkchamber.local.layout import Layout
+from blinkchamber.local.state_folder import changeable_state_folder, read_platform_record
 from blinkchamber.local.supervisor import Supervisor
 from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
-from chaosblink.system import text_files
 from chaosblink.system.environment import drop_network_variables
-from chaosblink.system.holder import holder_of
-from chaosblink.system.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
 STOPS_WITHIN_S = 30.0
 """Seconds: supervisord kills after 10 s, and needs a second request for a program that it is about to restart."""
-
-
-def platform_state_folder(name: str) -> Path:
-    """Return the folder of one platform's state."""
-    return state_root() / name
-
-
-def local_platform_names() -> list[str]:
-    """Return the sorted names of the local platforms; none if this user may not read their folder."""
-    try:
-        return sorted(record.parent.name for record in state_root().glob("*/platform.json"))
-    except PermissionError:
-        return []
-
-
-def write_record(state: Path, layout: Layout, phase: str) -> None:
-    """Store the platform's description for later commands; `phase` is `coming up` or `up`."""
-    record = {"format": text_files.FORMAT_VERSION, **asdict(layout), "phase": phase}
-    part = state / "platform.json.part"
-    part.write_text(json.dumps(record, indent=1))
-    part.replace(state / "platform.json")
-
-
-def read_record(name: str) -> tuple[Layout, str]:
-    """Return layout and phase of a platform; PlatformError if there is none or it is another user's."""
-    state = platform_state_folder(name)
-    try:
-        record = json.loads((state / "platform.json").read_text())
-        text_files.check_format(record, state / "platform.json")
-    except FileNotFoundError:
-        root_has_one = os.geteuid() != 0 and (ROOTS_STATE / name).exists()
-        hint = "root has one: use sudo" if root_has_one else f"bring one up with `chaosblink up --name {name}`"
-        raise PlatformError(f"no platform {name!r} here: {hint}") from None
-    except PermissionError:
-        raise _another_users_error(state) from None
-    return Layout(record["name"], record["values"], record["prefix"], record["namespaces"]), record["phase"]
-
-
-def changeable_state_folder(name: str) -> Path:
-    """Return the folder of a platform that this user may change now; PlatformError says why there is none."""
-    read_record(name)  # raises if there is no such platform
-    state = platform_state_folder(name)
-    if os.geteuid() not in (0, state.stat().st_uid):
-        raise _another_users_error(state)
-    refuse_while_coming_up(state)
-    return state
-
-
-def _another_users_error(state: Path) -> PlatformError:
-    return PlatformError(f"platform {state.name!r} in {state} is another user's: use sudo")
-
-
-@contextlib.contextmanager
-def lock_while_coming_up(state: Path) -> Iterator[None]:
-    """Lock the platform while this process brings it up; the kernel frees the lock if the process dies."""
-    with (state / "coming-up").open("w") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        print(os.getpid(), file=file, flush=True)
-        yield
-
-
-def try_lock(file: IO[str], operation: int) -> bool:
-    """Lock an open file until it is closed, without waiting; return False if another lock is in the way."""
-    try:
-        fcntl.flock(file, operation | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
-
-
-def refuse_while_coming_up(state: Path) -> None:
-    """Raise PlatformError while another process brings the platform up."""
-    with contextlib.suppress(FileNotFoundError), (state / "coming-up").open() as file:
-        if not try_lock(file, fcntl.LOCK_SH) and (pid := file.read().strip()) != str(os.getpid()):
-            raise PlatformError(
-                f"platform {state.name!r} is being brought up by process {pid}: wait until it is up, "
-                "or end that process, which removes the platform"
-            )
-
-
-def refuse_while_held(state: Path) -> None:
-    """Raise PlatformError while a run holds the local platform in this directory; write nothing there."""
-    with contextlib.suppress(FileNotFoundError), (state / "lock").open() as file:
-        if not try_lock(file, fcntl.LOCK_EX):
-            pid = holder_of(state).partition(" ")[0]
-            process = f" (process {pid})" if pid else ""
-            raise PlatformError(
-                f"another run{process} holds platform {state.name!r}; wait for it to end, or end it first"
-            )
 
 
 class LocalTarget(ChartTarget):
@@ -137,7 +39,7 @@ class LocalTarget(ChartTarget):
 
     def __init__(self, name: str) -> None:
         drop_network_variables()  # removes the user's proxy settings, and the like, from the environment
-        self.layout, self.phase = read_record(name)
+        self.layout, self.phase = read_platform_record(name)
         self.name = name
         self.options = "" if name == DEFAULT_NAME else f"--name {name}"  # what selects it on a command line
         self.settings: dict[str, Any] = self.layout.values
@@ -233,16 +135,16 @@ class LocalTarget(ChartTarget):
         """Drop an instance's packets in these directions; without `clients`, not those of the test clients."""
         if refusal := self.cannot("isolate"):
             raise PlatformError(refusal)
-        network.partition(self.layout, instance, inbound, outbound, clients)
+        packet_filter.partition(self.layout, instance, inbound, outbound, clients)
 
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`."""
         if self.layout.namespaces:
-            network.heal(self.layout, instance)
+            packet_filter.remove_drop_rules(self.layout, instance)
 
     def rejoining(self, instance: Instance) -> Callable[[], None]:
         """Prepare `rejoin`, and return the function that finishes it within milliseconds."""
-        return network.prepare_heal(self.layout, instance)
+        return packet_filter.prepare_rule_removal(self.layout, instance)
 
     def nft(self, instance: Instance, script: str) -> str:
         """Run nft in an instance's own namespace, and return its output."""
@@ -262,7 +164,7 @@ class LocalTarget(ChartTarget):
 
     def dropped(self, instance: Instance) -> int | None:
         """Return how many packets `isolate` has dropped; None if the instance is not isolated."""
-        return network.dropped_packets(self.layout, instance) if self.layout.namespaces else None
+        return packet_filter.dropped_packets(self.layout, instance) if self.layout.namespaces else None
 
     def answering_peers(self, instance: Instance) -> list[str]:
         """Return the other instances that answer this one."""

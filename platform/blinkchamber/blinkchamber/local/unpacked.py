@@ -61,20 +61,20 @@ def ensure_unpacked(components: Iterable[str], root: Path, progress: Callable[[s
     wanted = [package for component in components for package in packages_to_unpack(component)]
     users = [user for component in components for user in _header_words("Users", component)]
     try:
-        lacking = _packages_to_download(wanted)
+        to_download = _packages_to_download(wanted)
     except PlatformError:  # the lists of packages are missing or too old
         _run("apt-get", "update")
-        lacking = _packages_to_download(wanted)
+        to_download = _packages_to_download(wanted)
     # The folder's name is a hash of everything that goes into it.
     accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
-    key = hashlib.sha256("\n".join([*lacking, *users, *accounts]).encode()).hexdigest()[:12]
+    key = hashlib.sha256("\n".join([*to_download, *users, *accounts]).encode()).hexdigest()[:12]
     destination = root / "unpacked" / key
     if not destination.exists():
-        progress(f"unpacking {len(lacking)} Debian packages, which are not installed")
+        progress(f"unpacking {len(to_download)} Debian packages, which are not installed")
         destination.parent.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(dir=destination.parent) as folder:
             tree = Path(folder, "tree")
-            _unpack([name.split()[0] for name in lacking], Path(folder), tree)
+            _unpack([name.split()[0] for name in to_download], Path(folder), tree)
             _add_users(users, tree / "etc")
             try:
                 tree.rename(destination)
@@ -109,11 +109,11 @@ def _add_users(users: list[str], etc: Path) -> None:
     """Write this machine's users and groups, and add those of `users` that it lacks, each with its own group."""
     groups = Path("/etc/group").read_text()
     accounts = Path("/etc/passwd").read_text()
-    for number, user in enumerate(dict.fromkeys(users), FIRST_RESERVED_UID):
+    for new_id, user in enumerate(dict.fromkeys(users), FIRST_RESERVED_UID):
         if not re.search(rf"^{user}:", groups, re.MULTILINE):
-            groups += f"{user}:x:{number}:\n"
+            groups += f"{user}:x:{new_id}:\n"
         if not re.search(rf"^{user}:", accounts, re.MULTILINE):
-            accounts += f"{user}:x:{number}:{number}::/nonexistent:/usr/sbin/nologin\n"
+            accounts += f"{user}:x:{new_id}:{new_id}::/nonexistent:/usr/sbin/nologin\n"
     (etc / "group").write_text(groups)
     (etc / "passwd").write_text(accounts)
 

@@ -36,10 +36,11 @@ def main() -> int:
     context = sys.argv[1]
     try:
         nodes = open_nodes(kind_cluster_name(context))
+        # `driver_lock`: one driver for each cluster.
         with (
             driver_lock(nodes.name),
             tempfile.TemporaryDirectory() as tls,
-        ):  # `driver_lock`: one driver for each cluster
+        ):
             asyncio.run(_serve(nodes, api_for_context(context), Path(tls)))
     except filelock.Timeout:
         print(f"another run breaks nodes of {context} from this machine; wait for it to end", file=sys.stderr)

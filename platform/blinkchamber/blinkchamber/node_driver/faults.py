@@ -91,10 +91,10 @@ class KillNode:
 
     def _kill(self, victim: Victim, instance: Instance) -> dict[str, Any]:
         """Kill the node while watching its processes, and return when they ended."""
-        lasting = {
+        long_lived = {
             pid: started for pid, started in victim.processes.items() if pid == victim.pid or _is_long_lived(pid)
         }
-        with processes.open_pidfds(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
+        with processes.open_pidfds(long_lived) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if victim.pid not in handles:
                 raise FaultError(f"kill: {victim.instance} ended before it was killed")
             watching = watcher.submit(processes.wait_for_ends, handles, DEATH_WITHIN_S)
@@ -173,15 +173,15 @@ class UpgradeRelease:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Upgrade and return once every pod is ready."""
-        (victim,) = victims
-        if self._release.revision() != victim.pid:
+        (release,) = victims
+        if self._release.revision() != release.pid:
             raise FaultError(
-                f"revision {victim.pid} of {victim.instance} is not the newest: another change is in progress"
+                f"revision {release.pid} of {release.instance} is not the newest: another change is in progress"
             )
         asked = time.monotonic_ns()
         settings = tuple(f"{key}={value}" for key, value in self._values.items())
         self._release.upgrade(apply_overrides({}, settings))
-        proof = {"instance": victim.instance, "before": victim.pid, "revision": self._release.revision()}
+        proof = {"instance": release.instance, "before": release.pid, "revision": self._release.revision()}
         return Effect(UPGRADE, victims, asked, {"victims": [proof]})
 
     def revert(self, effect: Effect) -> None:
@@ -190,11 +190,11 @@ class UpgradeRelease:
             self._release.rollback(effect.victims[0].pid)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        (victim,) = victims
+        (release,) = victims
         status = self._release.helm_status()
         lines = []
         if status != "deployed":
-            lines.append(f"{victim.instance} is {status or 'not there'}")
-        if self._release.chosen_values() != self._release.chosen_values(victim.pid):
-            lines.append(f"{victim.instance} has other values than in revision {victim.pid}")
+            lines.append(f"{release.instance} is {status or 'not there'}")
+        if self._release.chosen_values() != self._release.chosen_values(release.pid):
+            lines.append(f"{release.instance} has other values than in revision {release.pid}")
         return lines

@@ -15,14 +15,8 @@ from collections.abc import Callable, Iterator
 import filelock
 
 from blinkchamber.chart.chart_names import is_kind_context, kind_cluster_name
-from blinkchamber.node_driver.nodes import (
-    ContainerEngine,
-    driver_lock,
-    engine_of_cluster,
-    node_faults_folder,
-    node_faults_folder_name,
-    open_nodes,
-)
+from blinkchamber.node_driver.container_engine import ContainerEngine, engine_of_cluster
+from blinkchamber.node_driver.nodes import driver_lock, node_faults_folder, node_faults_folder_name, open_nodes
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT

@@ -13,8 +13,9 @@ from typing import Any
 
 from blinkchamber.chart import chart_names
 from blinkchamber.faults.upgrade import UPGRADE
+from blinkchamber.node_driver.container_engine import NodeContainer
 from blinkchamber.node_driver.faults import UpgradeRelease, release_on
-from blinkchamber.node_driver.nodes import CONTROL_PLANE, NodeContainer, NodeRecord, Nodes
+from blinkchamber.node_driver.nodes import CONTROL_PLANE, NodeRecord, Nodes
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.agent.verbs import Body, Verbs, victims_of

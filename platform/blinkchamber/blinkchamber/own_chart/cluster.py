@@ -124,7 +124,7 @@ def borrowed_cluster(name: str, images: Images) -> Iterator[KindCluster]:
 
 def _add_suite(cluster: KindCluster, images: Images) -> None:
     """Load the images into the nodes, and reserve the control plane for the suite unless another node is."""
-    cluster.suite_image = images.hand_over(cluster.name)
+    cluster.suite_image = images.load_into(cluster.name)
     nodes = cluster.api.ask("list nodes", f"{CORE}/nodes")["items"]
     has_suite_node = any(map(is_reserved_for_suite, nodes))
     if not has_suite_node:
@@ -141,7 +141,7 @@ def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> Non
         progress(f"to remove it: {removal}")
         return
     try:
-        cluster_life.Cluster(cluster.name, cluster_life.KIND).down()
+        cluster_life.PlatformCluster(cluster.name, cluster_life.KIND).down()
     except PlatformError:  # it must hide neither the run's verdict nor an earlier error
         progress(f"warning: the cluster could not be removed; try `{removal}`")
         return

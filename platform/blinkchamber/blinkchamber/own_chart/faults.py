@@ -41,14 +41,14 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
     if options.everything and options.experiments:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
     products = {container.kind for container in plan.release.servers}
-    if not products and not plan.may_have_more:
+    if not products and not plan.may_get_unseen_servers:
         raise PlatformError("the chart has no server that BlinkChaos knows: check its values, or add --platform FILE")
     catalogue = file_choice.generated_experiments(Parts({}))  # the experiments that exist whatever a platform file says
     for name in options.experiments:
         if name in catalogue:
             product = catalogue[name].component
-            is_in_chart = product in products or product == SERVERS_KEY  # SERVERS: it applies to any server
-            if not is_in_chart and not plan.may_have_more:
+            is_in_chart = product in products or product == SERVERS_KEY  # such an experiment applies to any server
+            if not is_in_chart and not plan.may_get_unseen_servers:
                 raise PlatformError(f"{name} cannot be run, because the chart has no {product}")
         elif Path(name).is_file():
             read_yaml(Path(name))  # check only its syntax, because its variables may need the platform file
@@ -68,11 +68,11 @@ def _may_be_defined_by_platform_file(name: str, products: set[str], corrections:
     return is_node_of_product or is_single_server or subject in keys
 
 
-def allow_chaos(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
+def allow_chaos(cluster: KindCluster, platform_path: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
     extra_rights = tuple(sorted(set(traits.required_rights().values()))) if every_fault else ()
     objects = described_rights.needed_objects(
-        cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights
+        cluster.api, platform_file.read(platform_path), cluster.suite_image, "", extra_rights
     )
     agents = agent_placement.daemon_set(objects)
     agent_placement.pod_spec(agents).pop("affinity", None)
@@ -81,18 +81,19 @@ def allow_chaos(cluster: KindCluster, file: Path, every_fault: bool = False) -> 
 
 def run_experiments(
     cluster: KindCluster,
-    file: Path,
+    platform_path: Path,
     options: Options,
     progress: Progress,
     earlier: EarlierRuns,
-    amend: Callable[[list[Path]], None] = lambda _: None,
+    amend_folders: Callable[[list[Path]], None] = lambda _: None,
     repeat_with: str = "",
 ) -> tuple[int, list[Path]]:
     """Run the experiments, and return the exit code and the run folders.
 
-    `amend` may add to the folders once they are downloaded. `repeat_with` has the options that repeat the installation.
+    `amend_folders` may add to the folders once they are downloaded. `repeat_with` has the options that repeat the
+    installation.
     """
-    parts = platform_file.read(file)
+    parts = platform_file.read(platform_path)
     folders: list[Path] = []
     resolved = resolver.choose(options, parts, progress)
     from_file.refuse_if_nothing_runs(Path("the file for --platform"), parts, resolved, "run")
@@ -100,14 +101,14 @@ def run_experiments(
     def on_download(downloaded: list[Path]) -> None:
         folders.extend(sorted(downloaded))
         if downloaded:
-            amend(folders)
+            amend_folders(folders)
 
     for attempt in range(MAX_START_ATTEMPTS):
         if attempt:
             progress("trying again, because new servers may need a moment")
         code = from_job.run(
             cluster.name,
-            file,
+            platform_path,
             parts,
             resolved.experiments,
             options,

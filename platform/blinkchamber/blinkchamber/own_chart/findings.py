@@ -3,7 +3,7 @@
 It applies the conformance rules to the installed servers. Later it adds their results, the chart's name and version,
 and the images that ran to the folder of the chaos run, so that there is one report.
 
-A `Readiness` holds the results of all rules from one reading of the servers.
+A `ConformanceReport` holds the results of all rules from one reading of the servers.
 """
 
 from __future__ import annotations

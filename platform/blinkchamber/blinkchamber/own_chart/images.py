@@ -60,7 +60,7 @@ class Images:
             run_kind_script("an image is missing", _LOAD, "--check", *named)
         return cls(recipes, plan.request.images)
 
-    def hand_over(self, cluster: str) -> str:
+    def load_into(self, cluster: str) -> str:
         """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
         run_kind_script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
         tags = dict(line.split("=") for line in (kind_cache() / "images.env").read_text().split())

@@ -2,7 +2,6 @@
 
 A `Snapshot` holds the objects as the Kubernetes API returns them, and derives one `NotReady` for each pod, workload or
 Job that is not ready. A trouble is a reason that may never go away by itself; watching.py decides when to give up.
-
 `text_at`, `mapping_at` and the like read a path of keys, and return something empty if it is missing.
 """
 
@@ -28,14 +27,14 @@ class WaitReason(Enum):
     """The reasons for waiting. Those from FAILED on are troubles, in the order in which they cause each other."""
 
     PULLING = auto()
-    WORKING = auto()  # a Job runs
+    JOB_RUNS = auto()
     STARTING = auto()
     FAILED = auto()
     NO_IMAGE = auto()
     PULL_FAILS = auto()
     REFUSED = auto()  # the API refuses to create the pod
     NO_NODE = auto()
-    LACKS = auto()  # a Secret or ConfigMap is missing
+    MISSING_OBJECT = auto()  # a Secret or ConfigMap is missing
     CRASHES = auto()
     JOB_RETRIES = auto()
 
@@ -51,10 +50,10 @@ class NotReady:
     name: str
     why: WaitReason
     detail: str = ""
-    container: tuple[str, str, str] | None = None
+    log_source: tuple[str, str, str] | None = None
     """The namespace, pod and container whose log says more."""
-    started: int = 0
-    failed: int = 0
+    attempts_started: int = 0
+    attempts_failed: int = 0
     """How many attempts of a crashing container have started, and how many have failed."""
 
     def __str__(self) -> str:
@@ -72,9 +71,13 @@ class Snapshot:
     warnings: list[Json]
     """Events, the oldest first."""
 
-    def awaited(self) -> list[NotReady]:
+    def not_ready(self) -> list[NotReady]:
         """Return everything that is not ready, with troubles last."""
-        awaited = [*filter(None, map(self._of_pod, self._server_pods())), *self._of_workloads(), *self._of_jobs()]
+        awaited = [
+            *filter(None, map(self._explain_pod, self._server_pods())),
+            *self._explain_workloads(),
+            *self._explain_jobs(),
+        ]
         return sorted(awaited, key=lambda one: one.why.value)
 
     def milestones(self) -> set[str]:
@@ -102,7 +105,7 @@ class Snapshot:
         """Return the pods that should become ready: not those of Jobs, nor those that have ended or are ending."""
         return [pod for pod in self.pods if _should_become_ready(pod)]
 
-    def _warning(self, reason: str, about: Json) -> str:
+    def _latest_warning(self, reason: str, about: Json) -> str:
         """Return the message of the latest warning about an object with this reason; empty without one."""
         uid = text_at(about, "metadata", "uid")
         fitting = [
@@ -110,7 +113,7 @@ class Snapshot:
         ]
         return text_at(fitting[-1], "message") if fitting else ""
 
-    def _of_pod(self, pod: Json) -> NotReady | None:
+    def _explain_pod(self, pod: Json) -> NotReady | None:
         """Return why a pod is not ready; None if it is."""
         name = _qualified_name(pod)
         containers = _container_statuses(pod)
@@ -122,17 +125,18 @@ class Snapshot:
         if not pod["spec"].get("nodeName"):
             return _explain_unscheduled(pod)
         if not _true_condition(pod, "PodReadyToStartContainers"):
-            failed_mount = self._warning("FailedMount", pod)
+            failed_mount = self._latest_warning("FailedMount", pod)
             if "not found" in failed_mount:
-                return NotReady(name, WaitReason.LACKS, failed_mount)
+                return NotReady(name, WaitReason.MISSING_OBJECT, failed_mount)
         running = [container for container in containers if "running" in container["state"] and not container["ready"]]
         if not running:
             why = WaitReason.PULLING if text_at(pod, "status", "phase") == "Pending" else WaitReason.STARTING
-            return NotReady(name, why, self._warning("FailedCreatePodSandBox", pod))
-        detail = f"{running[0]['name']} runs, but is not ready. {self._warning('Unhealthy', pod)}"
+            return NotReady(name, why, self._latest_warning("FailedCreatePodSandBox", pod))
+        detail = f"{running[0]['name']} runs, but is not ready. {self._latest_warning('Unhealthy', pod)}"
         return NotReady(name, WaitReason.STARTING, detail, _log_source(pod, running[0]))
 
-    def _of_workloads(self) -> Iterator[NotReady]:
+    def _explain_workloads(self) -> Iterator[NotReady]:
+        """Yield the workloads that lack ready pods, unless one of their pods already explains that."""
         for workload in self.workloads:
             status = mapping_at(workload, "status")
             # A DaemonSet has other names for these numbers than the other workloads, and missing ones count as 0.
@@ -143,7 +147,7 @@ class Snapshot:
                 continue
             name = _qualified_name(workload)
             failure = text_at(_true_condition(workload, "ReplicaFailure"), "message")
-            refused = failure or self._warning("FailedCreate", workload)
+            refused = failure or self._latest_warning("FailedCreate", workload)
             is_explained_by_pod = any(
                 _qualified_name(pod).startswith(name) and not is_pod_ready(pod) for pod in self.pods
             )
@@ -152,31 +156,32 @@ class Snapshot:
             elif existing_pods < wanted or not is_explained_by_pod:
                 yield NotReady(name, WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
 
-    def _of_jobs(self) -> Iterator[NotReady]:
+    def _explain_jobs(self) -> Iterator[NotReady]:
+        """Yield the Jobs that the installation must wait for: not those of CronJobs, nor suspended ones."""
         for job in self.jobs:
             if _owner_kind(job) == "CronJob" or _true_condition(job, "Complete") or job["spec"].get("suspend"):
                 continue
-            yield self._of_job(job)
+            yield self._explain_job(job)
 
-    def _of_job(self, job: Json) -> NotReady:
+    def _explain_job(self, job: Json) -> NotReady:
         """Return why a Job has not completed, from the newest of its pods that has a trouble."""
         name = f"Job {_qualified_name(job)}"
         its_pods = [pod for pod in self.pods if _is_owned_by(pod, job)]
         its_pods.sort(key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True)
-        troubles = [one for one in map(self._of_pod, its_pods) if one and one.why.is_trouble]
+        troubles = [one for one in map(self._explain_pod, its_pods) if one and one.why.is_trouble]
         if failed := _true_condition(job, "Failed"):
-            log = troubles[0].container if troubles else None
+            log = troubles[0].log_source if troubles else None
             return NotReady(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
         if troubles:
             newest = troubles[0]
             why = WaitReason.JOB_RETRIES if newest.why is WaitReason.CRASHES else newest.why
-            return NotReady(name, why, newest.detail, newest.container)
-        if not its_pods and (refused := self._warning("FailedCreate", job)):
+            return NotReady(name, why, newest.detail, newest.log_source)
+        if not its_pods and (refused := self._latest_warning("FailedCreate", job)):
             return NotReady(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
         for pod in its_pods:
             for container in _container_statuses(pod):
                 if "running" in container["state"]:
-                    return NotReady(name, WaitReason.WORKING, "it has not ended", _log_source(pod, container))
+                    return NotReady(name, WaitReason.JOB_RUNS, "it has not ended", _log_source(pod, container))
         return NotReady(name, WaitReason.PULLING, "it has not ended")
 
 
@@ -194,6 +199,7 @@ def _is_owned_by(pod: Json, owner: Json) -> bool:
 
 
 def _explain_unscheduled(pod: Json) -> NotReady:
+    """Return why a pod has no node: the scheduler's message, if it has given one yet."""
     messages = [
         text_at(one, "message") for one in mappings_at(pod, "status", "conditions") if one["type"] == "PodScheduled"
     ]
@@ -212,7 +218,7 @@ def _explain_container(pod: Json, container: Json) -> NotReady | None:
         why = WaitReason.NO_IMAGE if _PERMANENT_PULL_ERROR.search(f"{reason} {message}") else WaitReason.PULL_FAILS
         return NotReady(name, why, f"the image {container['image']} cannot be pulled: {message}")
     if reason in ("CreateContainerConfigError", "CreateContainerError"):
-        return NotReady(name, WaitReason.LACKS, message)
+        return NotReady(name, WaitReason.MISSING_OBJECT, message)
     return _explain_crash(pod, container)
 
 
@@ -234,19 +240,21 @@ def _explain_crash(pod: Json, container: Json) -> NotReady | None:
     why = WaitReason.FAILED if is_final and not _owner_kind(pod) else WaitReason.CRASHES
     started = container["restartCount"] + 1
     failed = started - 1 if "running" in container["state"] else started
-    return NotReady(_qualified_name(pod), why, detail, _log_source(pod, container), started=started, failed=failed)
+    return NotReady(
+        _qualified_name(pod), why, detail, _log_source(pod, container), attempts_started=started, attempts_failed=failed
+    )
 
 
-def _qualified_name(one: Json) -> str:
-    return f"{one['metadata']['namespace']}/{one['metadata']['name']}"
+def _qualified_name(resource: Json) -> str:
+    return f"{resource['metadata']['namespace']}/{resource['metadata']['name']}"
 
 
 def _log_source(pod: Json, container: Json) -> tuple[str, str, str]:
     return pod["metadata"]["namespace"], pod["metadata"]["name"], container["name"]
 
 
-def _owner_kind(one: Json) -> str:
-    return next((text_at(owner, "kind") for owner in mappings_at(one, "metadata", "ownerReferences")), "")
+def _owner_kind(resource: Json) -> str:
+    return next((text_at(owner, "kind") for owner in mappings_at(resource, "metadata", "ownerReferences")), "")
 
 
 def _container_statuses(pod: Json) -> list[Json]:
@@ -257,7 +265,7 @@ def _is_true(condition: Json) -> bool:
     return condition.get("status") == "True"
 
 
-def _true_condition(one: Json, kind: str) -> Json:
+def _true_condition(resource: Json, condition_type: str) -> Json:
     """Return an object's condition of this type if it is true; otherwise an empty one."""
-    conditions = mappings_at(one, "status", "conditions")
-    return next((each for each in conditions if each["type"] == kind and _is_true(each)), {})
+    conditions = mappings_at(resource, "status", "conditions")
+    return next((each for each in conditions if each["type"] == condition_type and _is_true(each)), {})

@@ -74,19 +74,19 @@ class InstallPlan:
         return self.request.chart.namespace
 
     @property
-    def may_have_more(self) -> bool:
+    def may_get_unseen_servers(self) -> bool:
         """Whether the cluster may get servers that the chart's render does not show."""
         return bool(self.request.has_command or self.manifests or self.release.foreign or self.request.corrections)
 
 
 @contextmanager
-def install_plan(request: InstallRequest, off: dict[str, str], progress: Progress) -> Iterator[InstallPlan]:
-    """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
+def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: Progress) -> Iterator[InstallPlan]:
+    """Yield the plan, or raise PlatformError. `rules_off` maps rules to the reasons for turning them off."""
     _check_namespace_and_folder(request.chart)
     manifests = {path.absolute(): _read_manifests(path) for path in request.manifests}
     prerequisites = [one for manifest_objects in manifests.values() for one in manifest_objects]
-    with reading.opened(request.chart, off, beside=prerequisites) as (checked, renderer, release):
-        _refuse_obstacles(checked, request)
+    with reading.opened(request.chart, rules_off, beside=prerequisites) as (chart_reading, renderer, release):
+        _refuse_obstacles(chart_reading, request)
         assert release
         # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
@@ -94,13 +94,15 @@ def install_plan(request: InstallRequest, off: dict[str, str], progress: Progres
             raise_if_any(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
-        findings = {one.rule: one for one in checked.results if isinstance(one, ChartResult) and one.status == FAIL}
-        servers = ", ".join(checked.servers) or "no known server"
-        progress(f"read the chart {checked.name}: {len(release.objects)} objects, with {servers}")
+        findings = {
+            one.rule: one for one in chart_reading.results if isinstance(one, ChartResult) and one.status == FAIL
+        }
+        servers = ", ".join(chart_reading.servers) or "no known server"
+        progress(f"read the chart {chart_reading.name}: {len(release.objects)} objects, with {servers}")
         for finding in findings.values():
             progress(f"warning: {finding.warning}")
-        if checked.expected and not (manifests or request.has_command):
-            progress(f"expected from outside the chart: {'; '.join(checked.expected)}")
+        if chart_reading.expected and not (manifests or request.has_command):
+            progress(f"expected from outside the chart: {'; '.join(chart_reading.expected)}")
         yield InstallPlan(request, renderer, release, manifests, findings)
 
 
@@ -109,9 +111,9 @@ def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
 
     Only a tag of ZITADEL's releases counts: any other may be that of the user's own build.
     """
-    entry = corrections.get("identity", {})
-    is_left_out = entry is None
-    if is_left_out or entry.get("secret", ACCOUNT_SECRET) != ACCOUNT_SECRET:
+    identity_entry = corrections.get("identity", {})
+    is_left_out = identity_entry is None
+    if is_left_out or identity_entry.get("secret", ACCOUNT_SECRET) != ACCOUNT_SECRET:  # or it names its own account
         return
     prerequisites = Release([one for manifest_objects in plan.manifests.values() for one in manifest_objects])
     releases = plan.release, prerequisites
@@ -147,12 +149,14 @@ def _read_manifests(path: Path) -> list[Object]:
     return objects.read(str(path.absolute()))
 
 
-def _refuse_obstacles(checked: ChartReading, request: InstallRequest) -> None:
-    certain = [one for one in checked.obstacles if not (request.has_command and one.rule in _RULES_A_COMMAND_MAY_CURE)]
-    if not certain:
+def _refuse_obstacles(chart_reading: ChartReading, request: InstallRequest) -> None:
+    incurable = [
+        one for one in chart_reading.obstacles if not (request.has_command and one.rule in _RULES_A_COMMAND_MAY_CURE)
+    ]
+    if not incurable:
         return
-    click.echo(checked.text(), err=True)
-    may_be_supplied = any(one.rule in _RULES_A_COMMAND_MAY_CURE for one in certain)
+    click.echo(chart_reading.text(), err=True)
+    may_be_supplied = any(one.rule in _RULES_A_COMMAND_MAY_CURE for one in incurable)
     supply = ", or supply what is missing with --manifest or --before-install" if may_be_supplied else ""
     raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply}")
 

@@ -49,19 +49,19 @@ def client_of(api: Api, part: Part, server: Member, host: str) -> Iterator[PodCl
     OSError while the server does not listen; PlatformError if its CA is not found.
     """
     with closing(Tunnel(api, server, server.instance.port, ANSWERS_WITHIN_S)) as tunnel:
-        ca = ""
+        ca_pem = ""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         if certificate := _presented_certificate(tunnel.port):
             host = _host_name_for(certificate, host)
-            ca, context = _find_ca(api, part, server, tunnel.port, host)
+            ca_pem, context = _find_ca(api, part, server, tunnel.port, host)
         with httpx.Client(
-            base_url=f"{'https' if ca else 'http'}://{LOOPBACK}:{tunnel.port}",
+            base_url=f"{'https' if ca_pem else 'http'}://{LOOPBACK}:{tunnel.port}",
             verify=context,
             timeout=ANSWERS_WITHIN_S,
             trust_env=False,
             event_hooks={"request": [lambda request: request.extensions.update(sni_hostname=host)]},
         ) as http:
-            yield PodClient(http, tunnel.port, ca, host)
+            yield PodClient(http, tunnel.port, ca_pem, host)
 
 
 def _handshake(port: int, context: ssl.SSLContext, host: str | None = None) -> bytes | None:

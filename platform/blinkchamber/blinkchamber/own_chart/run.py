@@ -18,7 +18,7 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.own_chart import cluster, faults, findings, nodes
+from blinkchamber.own_chart import cluster, faults, findings, node_count, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
 from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, check_zitadel, install_plan
@@ -42,9 +42,14 @@ from chaosblink.system.state import write_private
 
 
 def install_and_test(
-    request: InstallRequest, options: Options, earlier: EarlierRuns, keep: bool, progress: Progress, existing: str = ""
+    request: InstallRequest,
+    options: Options,
+    earlier: EarlierRuns,
+    keep: bool,
+    progress: Progress,
+    existing_cluster: str = "",
 ) -> int:
-    """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
+    """Install and test a chart, and return the exit code of `run`. `existing_cluster` names a kind cluster to use."""
     options = options.with_seed_and_known_failures()  # chooses a seed, if there is none
     check_options(options, earlier)
     if options.find_load:
@@ -59,36 +64,41 @@ def install_and_test(
         check_zitadel(plan, corrections)
         faults.check_choice(options, plan, corrections)
         images = Images.of(plan)
-        node_count = nodes.count_needed(plan.release, nodes.machine_resources()) + 1  # one more for BlinkChaos itself
-        chart = identity.identify(plan.renderer.pinned())
+        # One more for BlinkChaos itself.
+        node_total = node_count.count_needed(plan.release, node_count.machine_resources()) + 1
+        chart_identity = identity.identify(plan.renderer.pinned())
         # For the run in the cluster: the version under test, and that we print the summary ourselves.
         variables = {
             subject.SUBJECT_VARIABLE: subject.current_subject(Path(request.chart.source, "Chart.yaml")),
             SUMMARY_FOLLOWS_VARIABLE: "1",
         }
-        if existing:
-            cluster_context = cluster.borrowed_cluster(existing, images)
+        if existing_cluster:
+            cluster_context = cluster.borrowed_cluster(existing_cluster, images)
         else:
-            cluster_context = cluster.new_cluster("chart", node_count, images, keep, progress)
+            cluster_context = cluster.new_cluster("chart", node_total, images, keep, progress)
         with (
             cluster.environment_set(variables),
-            cluster_context as kind,
+            cluster_context as kind_cluster,
             # A new cluster is removed as a whole, so the chart need not be uninstalled.
-            installation(kind, plan, progress, keep=keep or kind.is_new) as installed,
+            installation(kind_cluster, plan, progress, keep=keep or kind_cluster.is_new) as installed,
         ):
-            if kind.is_new:
-                installed.note(*nodes.label_and_taint(kind.api, plan.release))
-            installed.note(*nodes.overbooking_warnings(plan.release, nodes.machine_resources()))
-            file = _install(installed, chart.name, corrections, progress)
+            if kind_cluster.is_new:
+                installed.note(*nodes.label_and_taint(kind_cluster.api, plan.release))
+            installed.note(*node_count.overbooking_warnings(plan.release, node_count.machine_resources()))
+            platform_file = _install(installed, chart_identity.name, corrections, progress)
             if keep:
-                progress(f"to test it again: chaosblink run --context {kind.context} --platform {file}")
-            code, folders = _check_and_run_experiments(installed, chart, file, options, earlier, progress)
-            if code:
+                progress(
+                    f"to test it again: chaosblink run --context {kind_cluster.context} --platform {platform_file}"
+                )
+            exit_code, folders = _check_and_run_experiments(
+                installed, chart_identity, platform_file, options, earlier, progress
+            )
+            if exit_code:
                 installed.save_logs()
     if folders:  # any further one is the repetition for --confirm
         print_run_summary(folders[0])
         run_folder.write_and_print_report(folders[0])
-    return code
+    return exit_code
 
 
 def _load_corrections(file: Path | None) -> Json:
@@ -111,16 +121,18 @@ def _with_namespaces(corrections: Json, plan: InstallPlan) -> Json:
     return completed
 
 
-def _install(installed: Installation, name: str, corrections: Json, progress: Progress) -> Path:
+def _install(installed: Installation, chart_name: str, corrections: Json, progress: Progress) -> Path:
     """Install the chart, create the test accounts, and return the path of the platform file."""
-    kind = installed.kind
+    kind_cluster = installed.cluster
     corrections = _with_namespaces(corrections, installed.plan)
-    set_up = ServerSetUp(kind.api, installed.plan.namespace, corrections, progress, own_cluster=kind.is_new)
+    set_up = ServerSetUp(
+        kind_cluster.api, installed.plan.namespace, corrections, progress, own_cluster=kind_cluster.is_new
+    )
     installed.install(set_up)
     installed.admit_suite()
-    content = set_up.platform()
+    content = set_up.create_accounts_and_describe()
     # The file is named after the chart, because only runs whose files have the same name are compared.
-    file = kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml"
+    file = kind_cluster.folder / f"{re.sub('[^a-z0-9]+', '-', chart_name.lower())}.yaml"
     write_private(file, as_yaml(content).encode())
     installed.platform_file = as_yaml(path_keys.without_header_values(content))
     return file
@@ -128,32 +140,32 @@ def _install(installed: Installation, name: str, corrections: Json, progress: Pr
 
 def _check_and_run_experiments(
     installed: Installation,
-    chart: identity.ChartIdentity,
-    file: Path,
+    chart_identity: identity.ChartIdentity,
+    platform_file: Path,
     options: Options,
     earlier: EarlierRuns,
     progress: Progress,
 ) -> tuple[int, list[Path]]:
     """Apply the conformance rules and run the experiments; return the exit code and the run folders."""
     progress("allowing chaos")
-    faults.allow_chaos(installed.kind, file, every_fault=True)
+    faults.allow_chaos(installed.cluster, platform_file, every_fault=True)
     progress("applying the conformance rules")
-    in_chart = installed.plan.findings
-    readiness = findings.apply_conformance_rules(installed.kind.name, file).with_places(in_chart)
+    broken_in_chart = installed.plan.findings
+    readiness = findings.apply_conformance_rules(installed.cluster.name, platform_file).with_places(broken_in_chart)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
     checked_live = {one.rule for one in readiness.results if one.status != OFF}
-    only_seen_in_chart = [finding.warning for rule, finding in in_chart.items() if rule not in checked_live]
+    only_seen_in_chart = [finding.warning for rule, finding in broken_in_chart.items() if rule not in checked_live]
     warnings = [*installed.notes, *only_seen_in_chart]
     repeat_with = shlex.join(_repeating_options(installed.plan.request))
-    results = findings.ReportAdditions(chart, readiness, warnings, f"chaosblink run {repeat_with}")
-    images = identity.images_of(installed.watch.pods())
+    additions = findings.ReportAdditions(chart_identity, readiness, warnings, f"chaosblink run {repeat_with}")
+    images = identity.images_of(installed.watch.reader.pods())
 
     def amend(folders: list[Path]) -> None:
         with suppress(PlatformError):  # then the images from before the faults are enough
-            images.extend(identity.images_of(installed.watch.pods()))
-        results.add_to(folders, images)
+            images.extend(identity.images_of(installed.watch.reader.pods()))
+        additions.add_to(folders, images)
 
-    return faults.run_experiments(installed.kind, file, options, progress, earlier, amend, repeat_with)
+    return faults.run_experiments(installed.cluster, platform_file, options, progress, earlier, amend, repeat_with)
 
 
 def _repeating_options(request: InstallRequest) -> Iterator[str]:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 import httpx
 
 from blinkchamber.own_chart import stored_secrets, vault, zitadel
+from blinkchamber.own_chart.vault_opener import VaultOpener
 from chaosblink.instances import PlatformError, one_line, raise_if_any
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable
 
@@ -62,4 +63,5 @@ def _revoke(api: Api, name: str, values: dict[str, str], progress: Callable[[str
     if name == zitadel.ACCOUNT_SECRET:
         zitadel.revoke(api, part, values)
     else:
-        vault.VaultSetUp(api, part, progress, own_cluster=False).revoke(values["token"])
+        opener = VaultOpener(api, part, progress, own_cluster=False)
+        vault.VaultAccess(opener, progress).revoke(values["token"])

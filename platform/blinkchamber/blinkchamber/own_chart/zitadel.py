@@ -1,34 +1,27 @@
-"""Creates the suite's application and test users in the ZITADEL of a user's chart, and stores their account.
+"""Creates the test users and their OAuth application in the ZITADEL of a user's chart, and stores their account.
 
-That needs an administrator's token or key, which is looked for in the namespace's Secrets and in ZITADEL's pods.
-A `Part` is the entry `identity` of the platform file.
-
-A `Member` is one of its pods, and `container_name` the name of the server's container. The stand-in is our imitation of
-ZITADEL.
+`part` is the entry `identity` of the platform file, the YAML that describes the servers to test; `written` has its
+keys. A `Member` is one of its pods. The stand-in is our imitation of ZITADEL.
 """
 
 from __future__ import annotations
 
-import json
 import re
 import secrets
 import time
-from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
 import httpx
 from joserfc import jwk, jwt
 
-from blinkchamber.clients import zitadel_setup
+from blinkchamber.clients import zitadel_api, zitadel_user_setup
 from blinkchamber.own_chart import pods, stored_secrets
+from blinkchamber.own_chart.zitadel_administrator import Administrator
 from chaosblink.components.entry import CA_CERT_KEY
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes import file_objects, listing
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json
-from chaosblink.platforms.kubernetes.execution import output_of
+from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.identity.entry import BCRYPT_COST
 from chaosblink.products.identity.server import discovery_path
@@ -37,80 +30,18 @@ from chaosblink.waiting import wait_or_fail
 
 ACCOUNT_SECRET = "chaosblink-identity"
 """The Secret with the test users."""
-TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID_KEY)
+TOKEN_KEYS = ("login_client_token", zitadel_user_setup.TOKEN_ID_KEY)
 """The keys of that Secret with the token that can log in as anyone, and with its id."""
 USER_COUNT = MIN_ZITADEL_USERS
 TOKEN_DAYS = 7
 STEP_TIMEOUT_S = 120.0
 """Seconds for each step of the set-up."""
-TOKEN_FILE_VARIABLES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
-"""The variables that name the file in which ZITADEL or its stand-in leaves the first administrator's token."""
-NO_ADMINISTRATOR = (
-    "ZITADEL's test users cannot be created, because no Secret in {namespace} has an administrator's token or key. "
-    "In ZITADEL's chart, set zitadel.configmapConfig.FirstInstance.Org.Machine to "
-    "{{Machine: {{Username: iam-admin, Name: Admin}}, MachineKey: {{Type: 1}}}} before the first installation; "
-    "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
-)
 _BCRYPT_COST_SETTING = re.compile(
     r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b"
 )
 """Finds the bcrypt cost in a variable or a configuration file of ZITADEL or its stand-in."""
 _DEFAULT_COST = "14"
 """ZITADEL's own default."""
-
-
-@dataclass(frozen=True, slots=True)
-class Administrator:
-    """A personal access token or a machine key, and where it was found."""
-
-    source: str
-    token: str = field(default="", repr=False)
-    key: Json = field(default_factory=dict, repr=False)
-
-
-def find_administrator(api: Api, part: Part) -> Administrator:
-    """Return the administrator of an entry's servers; PlatformError with the values to set if there is none."""
-    if found := next(_administrators_in_secrets(api, part.namespace), None) or next(
-        _administrators_in_pods(api, part), None
-    ):
-        return found
-    raise PlatformError(NO_ADMINISTRATOR.format(namespace=part.namespace))
-
-
-def _administrators_in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
-    """Yield tokens, then keys. A token counts only if its Secret's name says `admin`: others may be for anything."""
-    listed = api.ask("list secrets", f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type=Opaque")["items"]
-    keys = {each["metadata"]["name"]: each.get("data") or {} for each in listed}
-    likeliest_first = sorted(keys, key=lambda name: ("iam-admin" not in name, "admin" not in name, name))
-    for name in likeliest_first:
-        if "admin" in name and "pat" in keys[name]:  # a personal access token
-            yield Administrator(f"the Secret {name}", api.secret(namespace, name)["pat"].decode().strip())
-    for name in likeliest_first:
-        for file in (key for key in keys[name] if key.endswith(".json")):
-            with suppress(ValueError):
-                content = json.loads(api.secret(namespace, name)[file])
-                if _is_machine_key(content):
-                    yield Administrator(f"the Secret {name}", key=content)
-
-
-def _is_machine_key(content: object) -> bool:
-    if not isinstance(content, dict):
-        return False
-    return content.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= content.keys()
-
-
-def _administrators_in_pods(api: Api, part: Part) -> Iterator[Administrator]:
-    """Yield the tokens in the files that the servers' `TOKEN_FILE_VARIABLES` name."""
-    for server in file_objects.selected_members(api, part):
-        container = next(
-            each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.container_name
-        )
-        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILE_VARIABLES):
-            with suppress(PlatformError):
-                token = output_of(
-                    api, (server.namespace, server.instance.name, server.container_name), ["cat", str(file)]
-                )
-                yield Administrator(f"{file} in {server.instance.name}", token.strip())
 
 
 def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
@@ -121,21 +52,21 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
     with pods.client_of(api, part, server, urlsplit(issuer).hostname or "") as client:
         client.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
         if not knows_issuer:
-            issuer = _own_issuer(client.http, issuer)
+            issuer = _issuer_stated_by_server(client.http, issuer)
         client.http.headers.update(_headers_for(issuer))
         token = admin.token or wait_or_fail(
-            lambda: _token_for(admin.key, client.http, issuer),
+            lambda: _exchange_machine_key(admin.key, client.http, issuer),
             STEP_TIMEOUT_S,
             f"ZITADEL accepts the key in {admin.source}",
             every=1.0,
         )
         earlier = stored_secrets.read(api, part.namespace, ACCOUNT_SECRET)
-        if earlier.get(zitadel_setup.TOKEN_ID_KEY):
+        if earlier.get(zitadel_user_setup.TOKEN_ID_KEY):
             _revoke(client.http, earlier)  # now, because `disallow` finds only the token that is in the Secret
-        setup = zitadel_setup.setup_for_user_chart(client.http, token, STEP_TIMEOUT_S)
+        setup = zitadel_user_setup.setup_for_user_chart(client.http, token, STEP_TIMEOUT_S)
         user_names, password = _ensure_user_credentials(api, part.namespace)
-        account = setup.run(user_names, password, zitadel_setup.timestamp_in_days(TOKEN_DAYS))
-    if account[zitadel_setup.TOKEN_ID_KEY]:  # only a token with an id can be revoked later
+        account = setup.run(user_names, password, zitadel_api.timestamp_in_days(TOKEN_DAYS))
+    if account[zitadel_user_setup.TOKEN_ID_KEY]:  # only a token with an id can be revoked later
         account |= stored_secrets.issuer_record(part, issuer=issuer)
     if client.ca:
         account[CA_CERT_KEY] = client.ca
@@ -166,8 +97,8 @@ def revoke(api: Api, part: Part, values: dict[str, str]) -> None:
 
 def _revoke(http: httpx.Client, values: dict[str, str]) -> None:
     try:
-        zitadel_setup.revoke_token(http, *(values[key] for key in TOKEN_KEYS))
-    except zitadel_setup.Refused as refusal:
+        zitadel_user_setup.revoke_token(http, *(values[key] for key in TOKEN_KEYS))
+    except zitadel_api.Refused as refusal:
         raise PlatformError(f"ZITADEL does not revoke its token: {refusal}") from None
 
 
@@ -182,12 +113,12 @@ def _ready_server(api: Api, part: Part) -> Member | None:
     )
 
 
-def _own_issuer(http: httpx.Client, guess: str) -> str:
+def _issuer_stated_by_server(http: httpx.Client, guess: str) -> str:
     """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
     what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
     return str(
         wait_or_fail(
-            lambda: zitadel_setup.json_or_raise(http.get(discovery_path(guess)))["issuer"],
+            lambda: zitadel_api.json_or_raise(http.get(discovery_path(guess)))["issuer"],
             STEP_TIMEOUT_S / 4,
             what,
             1.0,
@@ -195,7 +126,7 @@ def _own_issuer(http: httpx.Client, guess: str) -> str:
     )
 
 
-def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
+def _exchange_machine_key(key: Json, http: httpx.Client, issuer: str) -> str:
     """Exchange a machine key for a token that opens ZITADEL's own API (RFC 7523)."""
     now = int(time.time())
     user = key["userId"]
@@ -205,7 +136,7 @@ def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
         "scope": "openid urn:zitadel:iam:org:project:id:zitadel:aud",
         "assertion": jwt.encode({"alg": "RS256", "kid": key["keyId"]}, claims, jwk.RSAKey.import_key(key["key"])),
     }
-    return str(zitadel_setup.json_or_raise(http.post("/oauth/v2/token", data=form))["access_token"])
+    return str(zitadel_api.json_or_raise(http.post("/oauth/v2/token", data=form))["access_token"])
 
 
 def _ensure_user_credentials(api: Api, namespace: str) -> tuple[list[str], str]:

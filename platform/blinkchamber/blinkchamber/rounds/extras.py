@@ -129,7 +129,7 @@ class PlatformExtras(Extras):
 
         `writers` is the configuration of the round's clients.
         """
-        from blinkchamber.clients.events import read_events_of_round
+        from blinkchamber.clients.event_reads import read_events_of_round
         from blinkchamber.rounds.monitored import read_monitoring
 
         folder = Path(writers.folder)

@@ -1,8 +1,8 @@
 """Hunts for races in a store's failover, for `chaosblink hunt`.
 
 A staged experiment injects a fault, waits for a stage of the failover, such as the promotion, and then ends that fault
-or injects a second. A hunt runs one round for each such experiment and stage, until its time is up. A sweep instead
-varies how long the fault lasts. A find is a promise that an attempt did not keep.
+or injects a second. A hunt runs one round (an `Attempt`) for each such experiment and stage, until its time is up. A
+sweep instead varies how long the fault lasts. A find is a promise that an attempt did not keep.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import itertools
 import random
 import shutil
 import time
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,11 +19,12 @@ import click
 
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.lifecycle.platform_life import running_platform
+from blinkchamber.runs.hunt_attempts import Attempt, Attempts, attempts_at_each_stage, attempts_of_sweep
 from chaosblink.experiments import experiment_file, resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.history import STAGE_ELAPSED
-from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, STAGE_TIMEOUT_S
+from chaosblink.injection.staged import NEEDS_LOCAL, REVERT
 from chaosblink.judgement.checkers.server_copies import LEADER_ROLES
 from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.platforms import PlatformError, Target
@@ -35,24 +36,6 @@ from chaosblink.runs import run_folder
 from chaosblink.runs.run import open_session
 
 Progress = Callable[[str], None]
-MAX_RANDOM_DELAY_S = 0.5
-"""After every stage was hit at once, each further attempt comes up to this many seconds later."""
-SWEEP_PRECISION_S = 0.05
-"""A sweep has found its moment once it knows it this precisely; a failover varies by more."""
-
-
-@dataclass(frozen=True, slots=True)
-class Attempt:
-    """One round of a staged experiment, with its stage and the delay after it."""
-
-    experiment: str
-    stage: str
-    delay_s: float = 0.0
-
-    def __str__(self) -> str:
-        later = f" + {self.delay_s:g} s" if self.delay_s else ""
-        when = f"{self.delay_s:g} s" if self.stage == STAGE_ELAPSED else f"{self.stage}{later}"
-        return f"{self.experiment} at {when}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,51 +53,11 @@ class Outcome:
         return [each for each in self.verdicts if each.verdict in ("fail", "unknown")]
 
 
-Attempts = Generator[Attempt, bool, None]
-"""Yields attempts, and is told after each whether the old leader was replaced."""
-
-
-def attempts_at_each_stage(experiments: list[Experiment], rng: random.Random) -> Attempts:
-    """Yield every experiment at each of its stages, and then the same again and again with random delays."""
-    undelayed = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
-    for turn in itertools.count():
-        for attempt in rng.sample(undelayed, len(undelayed)):
-            yield replace(attempt, delay_s=round(rng.uniform(0, MAX_RANDOM_DELAY_S), 3)) if turn else attempt
-
-
-def attempts_of_sweep(name: str, rng: random.Random) -> Attempts:
-    """Narrow in on the length of a fault after which the old leader is replaced, then try lengths close to it."""
-    # The leader survives a fault of `short_s` seconds, and is replaced after one of `long_s`.
-    # First double the length until the leader is replaced. The stage STAGE_ELAPSED means: a time after the fault.
-    short_s, long_s = 0.0, 1.0
-    while True:
-        was_replaced = yield Attempt(name, STAGE_ELAPSED, long_s)
-        if was_replaced:
-            break
-        if long_s == STAGE_TIMEOUT_S:
-            raise PlatformError(
-                f"the leader is not replaced even after {STAGE_TIMEOUT_S:g} s: check its failover with `run`"
-            )
-        short_s = long_s
-        long_s = min(2 * long_s, STAGE_TIMEOUT_S)
-    # Then bisect.
-    while long_s - short_s > SWEEP_PRECISION_S:
-        middle_s = round((short_s + long_s) / 2, 3)
-        was_replaced = yield Attempt(name, STAGE_ELAPSED, middle_s)
-        if was_replaced:
-            long_s = middle_s
-        else:
-            short_s = middle_s
-    while True:
-        nearby_s = long_s + rng.uniform(-MAX_RANDOM_DELAY_S, MAX_RANDOM_DELAY_S)
-        yield Attempt(name, STAGE_ELAPSED, round(min(max(0.0, nearby_s), STAGE_TIMEOUT_S), 3))
-
-
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
     """Return the experiments that a hunt can use for a store; PlatformError if there is none."""
-    every = [each for each in experiment_file.read_installed(progress) if each.hunt_at]
-    if not (of_store := [each for each in every if each.component == store]):
-        stores = ", ".join(sorted({each.component for each in every}))
+    staged = [each for each in experiment_file.read_installed(progress) if each.hunt_at]
+    if not (of_store := [each for each in staged if each.component == store]):
+        stores = ", ".join(sorted({each.component for each in staged}))
         raise PlatformError(f"there is no staged experiment for {store!r}: choose one of {stores}")
     return of_store
 
@@ -172,15 +115,15 @@ def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadli
     The first one always runs. A round that leaves no leader is the last.
     """
     attempt = next(attempts)
-    longest = 0.0
+    longest_round_s = 0.0
     folder = run_folder.reserve_folder("hunt")
     try:
         for number in itertools.count(1):
             began = time.monotonic()
             outcome = _run_attempt(target, attempt, rng.randrange(10**6), folder / f"{number:02d}-{attempt.experiment}")
             yield outcome
-            longest = max(longest, time.monotonic() - began)
-            if outcome.replaced is None or time.monotonic() + longest > deadline:
+            longest_round_s = max(longest_round_s, time.monotonic() - began)
+            if outcome.replaced is None or time.monotonic() + longest_round_s > deadline:
                 return
             attempt = attempts.send(outcome.replaced)
     finally:
@@ -199,8 +142,10 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     leaders = [
         read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADER_ROLES
     ]
-    old_leader = recorded.settings["victims"][0] if leaders else None
-    replaced = old_leader not in leaders if leaders else None
+    replaced = None  # unknown if no server leads in the end
+    if leaders:
+        old_leader = recorded.settings["victims"][0]
+        replaced = old_leader not in leaders
     outcome = Outcome(attempt, verdicts, replaced, folder)
     if outcome.finds:
         judge_and_report(folder)
@@ -222,14 +167,14 @@ def summary_lines(outcomes: list[Outcome], experiments: list[Experiment]) -> Ite
     with_finds = [each for each in outcomes if each.finds]
     yield f"\nattempts: {len(outcomes)}, finds: {len(with_finds)}"
     tried = {replace(each.attempt, delay_s=0.0) for each in outcomes}
-    every = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
-    if untried := [str(attempt) for attempt in every if attempt not in tried]:
+    all_attempts = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
+    if untried := [str(attempt) for attempt in all_attempts if attempt not in tried]:
         yield f"not tried: {', '.join(untried)}"
     swept = [each for each in outcomes if each.attempt.stage == STAGE_ELAPSED]
-    if stayed := [each.attempt.delay_s for each in swept if each.replaced is False]:
-        yield f"longest fault after which the old leader led again: {max(stayed):g} s"
-    if lost := [each.attempt.delay_s for each in swept if each.replaced]:
-        yield f"shortest fault after which it was replaced: {min(lost):g} s"
+    if survived_s := [each.attempt.delay_s for each in swept if each.replaced is False]:
+        yield f"longest fault after which the old leader led again: {max(survived_s):g} s"
+    if replaced_after_s := [each.attempt.delay_s for each in swept if each.replaced]:
+        yield f"shortest fault after which it was replaced: {min(replaced_after_s):g} s"
     for outcome in with_finds:
         yield f"\n{outcome.attempt}"
         yield from (f"  {each.verdict}: {each.promise}: {each.why}" for each in outcome.finds)

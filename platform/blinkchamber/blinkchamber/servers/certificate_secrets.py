@@ -12,20 +12,22 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.cluster import cert_manager, generated, secret_catalogue
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, NotFound
 from chaosblink.platforms.kubernetes.changes import restart_workload
 
-SECRET_BY_SERVER = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
+SECRET_BY_SERVER = {
+    name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in secret_catalogue.CERTIFICATES
+}
 """Namespace and name of each server's Secret."""
 
 
 class SecretStore:
-    """The certificates of a cluster. The protocol `certificates.CertificateStore` documents its members."""
+    """The certificates of a cluster. The protocol `CertificateStore` documents its members."""
 
-    look_s = 15.0
-    seen_s = 100.0
+    check_every_s = 15.0
+    propagation_s = 100.0
     """A kubelet updates a changed Secret in its pods within 90 s."""
 
     def __init__(self, api: Api) -> None:
@@ -47,7 +49,7 @@ class SecretStore:
             generated.put_secret(self._api, *SECRET_BY_SERVER[server], {"ca.crt": pem}, generated.TLS_SECRET_TYPE)
         generated.put_webhook_ca(self._api, base64.b64encode(pem).decode())
         cert_manager.make_issuers_trust(self._api, pem)
-        for namespace in generated.SECRETS_BY_NAMESPACE:
+        for namespace in secret_catalogue.SECRETS_BY_NAMESPACE:
             generated.put_ca(self._api, namespace, pem.decode())
         with suppress(NotFound):
             restart_workload(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR_DEPLOYMENT)

@@ -1,4 +1,4 @@
-"""Renews the platform's certificates through Vault's PKI, and replaces their CA on SIGUSR1.
+"""A small server of the platform: it renews all certificates through Vault's PKI, and replaces their CA on SIGUSR1.
 
 Servers and clients check their files periodically and do not report when they have. So each step waits long enough for
 all of them: a new CA is trusted everywhere before it signs anything, and the old one stays trusted until no server
@@ -9,152 +9,21 @@ from __future__ import annotations
 
 import datetime
 import os
-import re
 import signal
-import ssl
 import threading
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Protocol
 
 import hvac
-import requests
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.serialization import Encoding
-from cryptography.x509.oid import NameOID
-from requests.adapters import HTTPAdapter
 
+from blinkchamber.servers.certificate_store import CertificateStore, FolderStore
 from blinkchamber.servers.exporter import exporter
+from blinkchamber.servers.vault_signer import VaultSigner
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import drop_network_variables
-
-NO_CHECK_TIME = 0x200000
-"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
-
-
-class CertificateStore(Protocol):
-    """Where the certificates are stored: in folders on a local platform, in Secrets in a cluster."""
-
-    look_s: float
-    """Seconds between two checks of the certificates."""
-    seen_s: float
-    """Seconds after which every server has read a change."""
-
-    def trusted(self) -> list[x509.Certificate]:
-        """Return the CAs that are trusted everywhere, newest last."""
-
-    def trust(self, authorities: list[x509.Certificate]) -> None:
-        """Make every server trust exactly these CAs."""
-
-    def certificates(self) -> dict[str, x509.Certificate]:
-        """Return each server's certificate by its name."""
-
-    def install(self, server: str, certificate: bytes, key: bytes) -> None:
-        """Give a server its next certificate."""
-
-
-class FolderStore:
-    """On a local platform each server has a folder, and the suite its own copy of the CA."""
-
-    look_s = 2.0
-    seen_s = 12.0
-    """Servers and clients look at their files every 5 s."""
-
-    def __init__(self, state: Path) -> None:
-        self._state = state
-
-    def trusted(self) -> list[x509.Certificate]:
-        return x509.load_pem_x509_certificates((self._state / "ca.crt").read_bytes())
-
-    def trust(self, authorities: list[x509.Certificate]) -> None:
-        """Write every server's CA file. The test suite's copy comes last, because `trusted` reads it."""
-        pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
-        for file in (*self._state.glob("instances/*/tls/ca.crt"), self._state / "ca.crt"):
-            replace_file(file, pem)
-
-    def certificates(self) -> dict[str, x509.Certificate]:
-        files = sorted(self._state.glob("instances/*/tls/tls.crt"))
-        return {file.parent.parent.name: x509.load_pem_x509_certificate(file.read_bytes()) for file in files}
-
-    def install(self, server: str, certificate: bytes, key: bytes) -> None:
-        """Write the certificate last, because servers watch that file."""
-        folder = self._state / "instances" / server / "tls"
-        for name, text in {"tls.key": key, "tls.pem": certificate + key, "tls.crt": certificate}.items():
-            replace_file(folder / name, text)
-
-
-def replace_file(file: Path, text: bytes) -> None:
-    """Replace a file atomically and keep its owner and mode."""
-    old = file.stat()
-    part = file.with_name(f"{file.name}.new")
-    part.unlink(missing_ok=True)
-    with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as written:
-        os.fchown(written.fileno(), old.st_uid, old.st_gid)
-        os.fchmod(written.fileno(), old.st_mode & 0o777)
-        written.write(text)
-    part.replace(file)
-
-
-class ExpiryIgnoringAdapter(HTTPAdapter):
-    """Also accepts expired certificates of the platform's CA, because this connection renews them."""
-
-    def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
-        """Use this check for every connection."""
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.verify_flags |= NO_CHECK_TIME
-        super().init_poolmanager(*arguments, **options, ssl_context=context)
-
-
-class VaultSigner:
-    """Vault's PKI engine, at the first server that answers."""
-
-    def __init__(self, servers: list[str], ca_file: str, password: str, hours: float) -> None:
-        self._servers = servers
-        self._ca_file = ca_file
-        self._password = password
-        self._hours = hours  # the lifetime of a new certificate
-
-    def sign(self, old: x509.Certificate) -> tuple[bytes, bytes, x509.Certificate]:
-        """Return a new certificate with the same names and addresses, its key, and the CA that signed it."""
-        names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        answer = self._write(
-            "issue/server",
-            common_name=names.get_values_for_type(x509.DNSName)[0],
-            alt_names=",".join(names.get_values_for_type(x509.DNSName)),
-            ip_sans=",".join(map(str, names.get_values_for_type(x509.IPAddress))),
-            ttl=f"{self._hours * 3600:.0f}s",
-            private_key_format="pkcs8",
-        )
-        authority = x509.load_pem_x509_certificate(answer["issuing_ca"].encode())
-        return f"{answer['certificate']}\n".encode(), f"{answer['private_key']}\n".encode(), authority
-
-    def next_authority(self) -> x509.Certificate:
-        """Create another CA, which signs nothing yet."""
-        name = f"BlinkChaos CA of {datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}"
-        answer = self._write(
-            "root/rotate/internal", common_name=name, issuer_name=_issuer_id(name), ttl="87600h", key_type="ec"
-        )
-        return x509.load_pem_x509_certificate(answer["certificate"].encode())
-
-    def sign_by(self, authority: x509.Certificate) -> None:
-        """Make a CA that was created here the issuer of all new certificates."""
-        (name,) = authority.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-        self._write("root/replace", default=_issuer_id(str(name.value)))
-
-    def _write(self, path: str, **body: str) -> dict[str, Any]:
-        """Return Vault's answer; ConnectionError if no server answers."""
-        for server in self._servers:
-            client = hvac.Client(f"https://{server}:8200", token="", cert=(), verify=self._ca_file, timeout=5)
-            client.session.mount("https://", ExpiryIgnoringAdapter())
-            try:
-                client.auth.approle.login(role_id="certificates", secret_id=self._password)
-                answer: dict[str, Any] = client.write_data(f"pki/{path}", data=body)["data"]
-            except (requests.ConnectionError, requests.Timeout, hvac.exceptions.VaultDown):
-                continue
-            return answer
-        raise ConnectionError("no Vault server answers")
 
 
 class Renewal:
@@ -167,60 +36,55 @@ class Renewal:
         self._certificates = store.certificates()
 
     def next_authority(self) -> None:
-        """Create another CA and make every server trust it; `look` does the rest."""
-        self._trust(self._signer.next_authority())
+        """Create another CA and make every server trust it; `take_next_step` does the rest."""
+        self._add_trusted_ca(self._signer.next_authority())
 
-    def look(self) -> None:
+    def take_next_step(self) -> None:
         """Renew certificates after two thirds of their lifetime, or if an old CA signed them; then drop that CA."""
-        if time.monotonic() - self._changed_at < self._store.seen_s:
+        if time.monotonic() - self._changed_at < self._store.propagation_s:
             return  # some servers may not have read the last change yet
         authorities = self._store.trusted()
         self._certificates = self._store.certificates()
         newest = authorities[-1]
-        old = {
-            name: one
-            for name, one in self._certificates.items()
-            if is_due_for_renewal(one) or not is_signed_by(one, newest)
+        outdated = {
+            name: certificate
+            for name, certificate in self._certificates.items()
+            if is_due_for_renewal(certificate) or not is_signed_by(certificate, newest)
         }
         if is_due_for_renewal(newest):
             self.next_authority()
-        elif old:
-            self._renew(old, authorities)
+        elif outdated:
+            self._renew(outdated, authorities)
         elif len(authorities) > 1:
             self._store.trust([newest])
-            self._changed("the old CA is no longer trusted")
+            self._note_change("the old CA is no longer trusted")
 
     def metrics(self) -> str:
         """Return when each server's certificate expires, in Prometheus' format."""
         ends = {name: one.not_valid_after_utc.timestamp() for name, one in self._certificates.items()}
         return "".join(f'certificate_ends_seconds{{server="{name}"}} {expiry:.0f}\n' for name, expiry in ends.items())
 
-    def _renew(self, old: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
+    def _renew(self, outdated: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
         """Give servers new certificates, but first make sure that Vault signs with the newest trusted CA."""
-        for name, certificate in old.items():
+        for name, certificate in outdated.items():
             renewed, key, authority = self._signer.sign(certificate)
             if authority == trusted[-1]:
                 self._store.install(name, renewed, key)
                 continue
             if authority in trusted:  # Vault still signs with the old CA, and all servers trust the new one by now
-                self._signer.sign_by(trusted[-1])
+                self._signer.make_default_issuer(trusted[-1])
             else:  # someone else has given Vault another CA
-                self._trust(authority)
-            return  # a later `look` continues
-        self._changed(f"renewed: {', '.join(old)}")
+                self._add_trusted_ca(authority)
+            return  # a later `take_next_step` continues
+        self._note_change(f"renewed: {', '.join(outdated)}")
 
-    def _trust(self, authority: x509.Certificate) -> None:
+    def _add_trusted_ca(self, authority: x509.Certificate) -> None:
         self._store.trust([*self._store.trusted(), authority])
-        self._changed("a new CA is trusted")
+        self._note_change("a new CA is trusted")
 
-    def _changed(self, what: str) -> None:
+    def _note_change(self, what: str) -> None:
         self._changed_at = time.monotonic()
         print(what, flush=True)
-
-
-def _issuer_id(name: str) -> str:
-    """Return Vault's id of the CA with this common name."""
-    return re.sub(r"\W+", "-", name)
 
 
 def is_due_for_renewal(certificate: x509.Certificate) -> bool:
@@ -265,12 +129,12 @@ def main() -> None:
     threading.Thread(target=exporter(renewal.metrics).serve_forever, daemon=True).start()
     wants_new_ca = False
     while True:
-        wants_new_ca = bool(signal.sigtimedwait([signal.SIGUSR1], store.look_s)) or wants_new_ca
+        wants_new_ca = bool(signal.sigtimedwait([signal.SIGUSR1], store.check_every_s)) or wants_new_ca
         try:
             if wants_new_ca:
                 renewal.next_authority()
                 wants_new_ca = False
-            renewal.look()
+            renewal.take_next_step()
         except (OSError, PlatformError, hvac.exceptions.VaultError) as error:  # requests' errors are OSErrors
             print(f"not now: {type(error).__name__}: {error}", flush=True)
 

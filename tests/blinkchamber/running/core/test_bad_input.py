@@ -59,11 +59,11 @@ def test_values_of_a_platform_that_is_up_do_not_change(cli: Cli, platform: str) 
 def test_a_platform_whose_supervisor_died_can_still_be_removed(cli: Cli, tmp_path: Path) -> None:
     """Half dead: what is left of a `chaosblink up` that was killed. Made by hand, without servers."""
     from blinkchamber.local.layout import Layout, load_values
-    from blinkchamber.local.target import platform_state_folder, write_record
+    from blinkchamber.local.state_folder import platform_state_folder, write_platform_record
 
     name = f"half-dead-{tmp_path.name[-3:]}".replace("_", "-")
     platform_state_folder(name).mkdir(parents=True)
-    write_record(platform_state_folder(name), Layout(name, load_values(), "198.18.250", False), "up")
+    write_platform_record(platform_state_folder(name), Layout(name, load_values(), "198.18.250", False), "up")
     assert f"chaosblink down --name {name}" in refused(cli("status", "--name", name))
     assert f"chaosblink down --name {name}" in refused(cli("run", "--name", name))
     assert cli("down", "--name", name).returncode == 0

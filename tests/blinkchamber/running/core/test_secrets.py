@@ -8,8 +8,8 @@ from pathlib import Path
 
 import psutil
 
-from blinkchamber.conformance import exposure
-from blinkchamber.local.target import platform_state_folder
+from blinkchamber.conformance import secret_search
+from blinkchamber.local.state_folder import platform_state_folder
 from chaosblink.platforms import open_target
 from chaosblink.runs.run_folder import RUNS_FOLDER
 
@@ -19,7 +19,7 @@ TOKEN = re.compile(rb"eyJ[\w-]{10,}\.eyJ|[?&]code=[\w-]{8,}")
 
 def writings(platform: str) -> dict[bytes, str]:
     """Every secret the platform holds, in every encoding."""
-    return exposure.secret_forms(open_target(platform))
+    return secret_search.secret_forms(open_target(platform))
 
 
 def files_below(folder: Path) -> list[Path]:
@@ -57,7 +57,7 @@ def test_no_secret_in_a_run_folder(platform: str) -> None:
 
 def test_no_secret_in_the_process_list(platform: str) -> None:
     arguments = b"\0".join("\0".join(p.info["cmdline"] or []).encode() for p in psutil.process_iter(["cmdline"]))
-    assert exposure.secrets_named_in(arguments, writings(platform)) == []
+    assert secret_search.secrets_named_in(arguments, writings(platform)) == []
 
 
 def test_secret_files_are_private(platform: str) -> None:

@@ -31,7 +31,7 @@ def test_a_database_that_is_being_dropped_does_not_fail_the_drill(platform: str)
     rows.write({"before the drop"})
     with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
         asked.execute("CREATE DATABASE dropped")
-        moment = rows.moment()  # the recovery goes on until just before the next commit
+        moment = rows.recovery_point()  # the recovery goes on until just before the next commit
         asked.execute("DROP DATABASE dropped")
     backups.make("postgresql")
     with backups.restored("postgresql", moment):
@@ -62,7 +62,7 @@ def test_a_second_drill_leaves_the_first_one_alone(cli: Cli, platform: str, stor
     drill = str(target.state / "files" / "backup" / f"drill-{store}.sh")
     with backups.restored(store):
         second = cli("exec", "--name", platform, "backup-0", "env", "TURN_WITHIN=1", drill)
-        server = backups.server(store)
+        server = backups.restored_server(store)
         socket.create_connection((server.address, server.port), timeout=5).close()
     assert second.returncode == 1
     assert f"another drill of {store} is still running" in second.stderr

@@ -1,0 +1,41 @@
+"""The record of one check of `chaosblink doctor`, and the helpers with which the checks ask other programs."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from dataclasses import dataclass
+
+from chaosblink.system.environment import tool_environment
+
+LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """Something that this machine has or lacks, and that the purposes in `needed_for` require."""
+
+    name: str
+    ok: bool
+    found: str
+    needed_for: tuple[str, ...] = ()
+    remedy: str = ""
+
+
+def find_program(program: str) -> str:
+    return shutil.which(program, path=f"{tool_environment()['PATH']}:/usr/local/go/bin") or ""
+
+
+def version_line(*command: str) -> str:
+    """Return the first line of a program's version text; empty if it does not run."""
+    lines = (output_or_none(*command) or "").splitlines()
+    return next((line.strip()[:80] for line in lines if line.strip()), "")
+
+
+def output_or_none(*command: str) -> str | None:
+    """Return what a program printed; None when it does not run or fails."""
+    try:
+        done = subprocess.run(command, env=tool_environment(), capture_output=True, text=True, check=False, timeout=10)
+    except (OSError, subprocess.TimeoutExpired):
+        return None
+    return None if done.returncode else done.stdout + done.stderr

@@ -1,0 +1,210 @@
+"""Runs the checks of `chaosblink doctor`: this machine's size, our privileges, and the installed programs.
+
+A `Check` is `needed_for` some purposes: a `LOCAL` platform, network `PARTITIONS` in it, or a `KIND` cluster. One that
+is needed for none is only a note. `found` says what the machine has.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import resource
+import sys
+
+import psutil
+
+from blinkchamber.chart import capacity, machine_resources, vault_download, vault_program
+from blinkchamber.cli import doctor_check
+from blinkchamber.cli.doctor_check import KIND, LOCAL, PARTITIONS, Check, version_line
+from blinkchamber.cli.doctor_kind import engine_check, kind_checks
+from blinkchamber.components.postgresql import pg_bin
+from blinkchamber.components.vault import is_hashicorp
+from blinkchamber.local import debian_packages, network, preflight
+from blinkchamber.local.state_folder import local_platform_names, read_platform_record
+from chaosblink.platforms import DEFAULT_NAME, PlatformError
+from chaosblink.system.limits import allowed_cores
+from chaosblink.system.state import nearest_existing, state_root
+
+MIN_MEMORY_GIB = {
+    LOCAL: capacity.CORE_PLATFORM_SIZES["local"].memory_gib,
+    KIND: capacity.CORE_PLATFORM_SIZES["kind"].memory_gib,
+}
+MIN_DISK_GIB = {LOCAL: 1.0, KIND: 15.0}
+MIN_OPEN_FILES = 4096
+"""supervisord's `minfds` (platform/local/supervisord.conf.j2)."""
+VERSION_FLAGS = {"haproxy": "-v", "ip": "-V"}
+"""Options that print a program's version, if not `--version`."""
+
+
+def run_checks() -> list[Check]:
+    """Return all checks in the order in which a person would make them; none changes the machine."""
+    try:
+        preflight.check_system()
+    except PlatformError as error:
+        return [Check("Linux", ok=False, found=str(error), needed_for=(LOCAL, PARTITIONS)), engine_check()]
+    return [
+        *_machine_checks(),
+        *_privilege_checks(),
+        *_program_checks(),
+        *_vault_checks(),
+        *_platform_checks(),
+        *kind_checks(),
+    ]
+
+
+def _machine_checks() -> list[Check]:
+    machine = machine_resources.this_machine()
+    load = os.getloadavg()[0]
+    python = sys.version_info
+    cores = allowed_cores()
+    free_gib = machine.free_gib
+    cores_text = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
+    _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)  # the hard limit
+    state_folder = state_root()
+    free_disk_gib = psutil.disk_usage(str(nearest_existing(state_folder))).free / 2**30  # the folder may not exist yet
+    return [
+        Check(
+            "CPython 3.11 or later",
+            ok=python >= (3, 11),
+            found=f"{python.major}.{python.minor}.{python.micro}",
+            needed_for=(LOCAL,),
+        ),
+        Check(
+            "two cores",
+            ok=cores >= 2,
+            found=cores_text,
+            needed_for=(LOCAL, KIND),
+            remedy="clients and servers share them: add cores",
+        ),
+        *[
+            Check(
+                f"{needed_gib:g} GiB of memory for a {purpose}",
+                ok=free_gib >= needed_gib,
+                found=f"{free_gib:.1f} GiB available",
+                needed_for=(purpose,),
+            )
+            for purpose, needed_gib in MIN_MEMORY_GIB.items()
+        ],
+        *[
+            Check(
+                f"{needed_gib:g} GiB of disk for a {purpose}",
+                ok=free_disk_gib >= needed_gib,
+                found=f"{free_disk_gib:.0f} GiB free at {state_folder}",
+                needed_for=(purpose,),
+            )
+            for purpose, needed_gib in MIN_DISK_GIB.items()
+        ],
+        *[_parts_check(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
+        Check(
+            f"{capacity.PROCESSES_WITH_ALL_PARTS} processes",
+            ok=machine.processes >= capacity.PROCESSES_WITH_ALL_PARTS,
+            found="no limit" if math.isinf(machine.processes) else f"{machine.processes:.0f} more are allowed",
+            needed_for=(LOCAL,),
+            remedy="a container: --pids-limit; a user: ulimit -u",
+        ),
+        Check(
+            "open files",
+            ok=max_open_files == resource.RLIM_INFINITY or max_open_files >= MIN_OPEN_FILES,
+            found=f"limit {max_open_files}",
+            needed_for=(LOCAL,),
+        ),
+        Check(
+            "a quiet machine",
+            ok=load < cores,
+            found=f"load {load:.1f} on {cores:g} cores",
+            remedy="timings are unreliable now",
+        ),
+    ]
+
+
+def _parts_check(purpose: str, target: str, machine: machine_resources.MachineResources) -> Check:
+    """Say which parts of a platform are left out here by default."""
+    chosen = capacity.values_for_fitting_parts(target, machine)
+    size = capacity.size_with_all_parts(target)
+    found = capacity.describe_fit(target, machine, chosen)
+    name = f"every part of a {purpose} ({size.cores:g} cores, {size.memory_gib:g} GiB)"
+    return Check(name, ok=all(part["enabled"] for part in chosen.values()), found=found)
+
+
+def _privilege_checks() -> list[Check]:
+    """Check for the rights that partitions need: a network namespace for each server, joined by a filtering bridge."""
+    is_root = os.geteuid() == 0
+    can_make_namespace = network.namespaces_possible()
+    why_no_bridge = network.why_no_namespaces() if is_root else "only root can make one"
+    namespaces_text = "made one" if can_make_namespace else "unshare --net was refused"
+    bridge_text = why_no_bridge or "made one inside a namespace, with an nft table of family bridge"
+    remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
+    hint = "a container needs CAP_SYS_ADMIN for them"
+    # Without a working container engine, we run kind's nodes with Podman ourselves, which needs namespaces too.
+    needs_namespaces = (PARTITIONS,) if engine_check().ok else (PARTITIONS, KIND)
+    return [
+        Check(
+            "root",
+            ok=is_root,
+            found=f"uid {os.geteuid()}",
+            needed_for=(PARTITIONS,),
+            remedy="run as root; without it a platform uses loopback",
+        ),
+        Check(
+            "network namespaces", ok=can_make_namespace, found=namespaces_text, needed_for=needs_namespaces, remedy=hint
+        ),
+        Check(
+            "a bridge that drops frames",
+            ok=not why_no_bridge,
+            found=bridge_text,
+            needed_for=(PARTITIONS,),
+            remedy=remedy,
+        ),
+        *(
+            Check(name, ok=not why, found=why or "fine", needed_for=(LOCAL,))
+            for name, why in preflight.obstacles_by_requirement(DEFAULT_NAME, not why_no_bridge).items()
+        ),
+    ]
+
+
+def _program_checks() -> list[Check]:
+    checks = []
+    for name, package in debian_packages.PACKAGE_BY_PROGRAM.items():
+        program_path = doctor_check.find_program(name)
+        found = version_line(program_path, VERSION_FLAGS.get(name, "--version")) if program_path else "not installed"
+        purpose = PARTITIONS if name in debian_packages.NAMESPACE_PROGRAMS else LOCAL
+        remedy = f"package {package}: {debian_packages.how_to_install()}"
+        checks.append(Check(name, ok=bool(program_path), found=found, needed_for=(purpose,), remedy=remedy))
+    postgresql_bin = pg_bin()
+    found = ", ".join(
+        version_line(f"{postgresql_bin}/{program}", "--version") for program in ("postgres", "repmgr") if postgresql_bin
+    )
+    remedy = debian_packages.how_to_install()
+    checks.append(
+        Check("PostgreSQL with repmgr", ok=bool(postgresql_bin), found=found, needed_for=(LOCAL,), remedy=remedy)
+    )
+    missing = " ".join(debian_packages.missing_packages(namespaces=False))
+    checks.append(Check("packages of all parts", ok=not missing, found=f"missing: {missing or 'none'}", remedy=remedy))
+    try:
+        openbao_version = version_line(str(preflight.openbao_path()), "version")
+        return [
+            *checks,
+            Check("OpenBao", ok=bool(openbao_version), found=openbao_version or "it does not run", needed_for=(LOCAL,)),
+        ]
+    except PlatformError as error:
+        return [*checks, Check("OpenBao", ok=False, found=str(error), needed_for=(LOCAL,))]
+
+
+def _vault_checks() -> list[Check]:
+    name = "HashiCorp Vault"
+    if not os.path.lexists(cached := vault_download.cached_program()):
+        return [Check(name, ok=False, found="not downloaded yet; a new platform fetches it, unless it runs OpenBao")]
+    try:
+        program, version = vault_program.find(str(cached))
+    except PlatformError as error:
+        return [Check(name, ok=False, found=str(error))]
+    return [Check(name, ok=True, found=f"{version} at {program}")]
+
+
+def _platform_checks() -> list[Check]:
+    found = [
+        f"{layout.name} ({phase}) with {'HashiCorp Vault' if is_hashicorp(layout.values) else 'OpenBao'}"
+        for layout, phase in map(read_platform_record, local_platform_names())
+    ]
+    busy = "they compete for processor time: `chaosblink down --name NAME`"
+    return [Check("at most one platform is up", ok=len(found) < 2, found=", ".join(found) or "none", remedy=busy)]

@@ -1,0 +1,99 @@
+"""Guesses the entries of a platform file from the pods in a cluster, as `describe` does, and applies corrections.
+
+A platform file is the YAML that describes the servers to test, with one entry for each product. The user's
+`corrections` have the same form, but may be incomplete, and None removes a key. A `PodGroup` is the pods of one product
+that were found, and its `kind` is that product's key.
+"""
+
+from __future__ import annotations
+
+from blinkchamber.own_chart import vault
+from chaosblink import components
+from chaosblink.discovery import pods as inventory
+from chaosblink.discovery.labels import labels_of
+from chaosblink.discovery.pod_group import PodGroup
+from chaosblink.platforms.file.label_selectors import selects
+from chaosblink.platforms.file.platform_file import NON_SERVER_KEYS
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json
+
+
+class EntryGuesser:
+    """Guesses the entries for the servers of one namespace, and of those that the corrections name."""
+
+    def __init__(self, api: Api, namespace: str) -> None:
+        self._api = api
+        self._namespace = namespace
+        self.found_zitadel = False
+        """Whether `guess` has found ZITADEL, the only identity server whose users we can create."""
+
+    def guess(self, corrections: Json) -> tuple[Json, dict[str, str]]:
+        """Return the guessed entries with the corrections, and the reason for each one that cannot be tested."""
+        corrected = {product: entry or {} for product, entry in corrections.items() if product not in NON_SERVER_KEYS}
+        guesses, left_out = self._guess_entries(corrected)
+        for product, guess in guesses.items():
+            if "secret" in corrected.get(product, {}):
+                guess.pop("keys", None)  # they are those of the Secret that we had guessed
+        content = with_corrections(guesses, corrections)
+        for product in corrected:
+            if product in content:  # the user may have written an entry for which we had no guess
+                defaults = {"namespace": self._namespace} | (
+                    {"secret": vault.ACCOUNT_SECRET} if product == "vault" else {}
+                )
+                content[product] = defaults | content[product]
+        return content, left_out
+
+    def _guess_entries(self, corrected: Json) -> tuple[Json, dict[str, str]]:
+        """Return an entry for each product that was found, and the reason for each one that cannot be tested."""
+        discovered = self._discover(corrected)
+        guesses: Json = {}
+        left_out: dict[str, str] = {}
+        # If a product has several groups of pods, prefer one without a reason to omit it.
+        candidates = sorted(inventory.with_reasons_to_omit(discovered), key=lambda candidate: bool(candidate[1]))
+        for group, why_omitted in candidates:
+            if group.kind in guesses:
+                continue
+            is_pooler = group not in discovered  # `with_reasons_to_omit` adds the groups' connection poolers
+            if why_omitted and is_pooler and not corrected.get(group.kind):
+                continue
+            guesses[group.kind] = _proposed_entry(group)
+            if why_omitted and group.kind not in corrected:
+                left_out[group.kind] = why_omitted
+            if group.kind == "identity":
+                self.found_zitadel = bool(group.installer.extra_account_keys)  # only ZITADEL has such keys
+        return guesses, left_out
+
+    def _discover(self, corrected: Json) -> list[PodGroup]:
+        """Return the groups of known servers in the namespaces in question, as far as they fit the corrections."""
+        namespaces = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
+        groups = [
+            group
+            for namespace in sorted(namespaces)
+            for group in inventory.server_groups_below(self._api, f"{CORE}/namespaces/{namespace}")
+        ]
+        return [group for group in groups if self._fits_correction(group, corrected.get(group.kind, {}))]
+
+    def _fits_correction(self, group: PodGroup, corrected: Json) -> bool:
+        """Return whether these servers may be the ones that a correction means."""
+        in_namespace = group.namespace == (corrected.get("namespace") or self._namespace)
+        selector = str(corrected.get("selector") or "")
+        return in_namespace and (not selector or selects(selector, labels_of(group.pods[0])))
+
+
+def _proposed_entry(group: PodGroup) -> Json:
+    """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
+    entry = inventory.proposed_entry(group)
+    secret = f"chaosblink-{group.kind}"
+    is_needless = not components.entry_class(group.kind).needs_account and secret not in (group.around.secrets or ())
+    return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
+
+
+def with_corrections(guess: Json, correction: Json) -> Json:
+    """Return a mapping with the keys of a correction, at any depth; None removes a key."""
+    merged = dict(guess)
+    for key, value in correction.items():
+        if value is None:
+            merged.pop(key, None)
+        else:
+            are_mappings = isinstance(guess.get(key), dict) and isinstance(value, dict)
+            merged[key] = with_corrections(guess[key], value) if are_mappings else value
+    return merged

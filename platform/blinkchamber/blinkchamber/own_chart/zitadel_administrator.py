@@ -1,0 +1,81 @@
+"""Finds an administrator's token or key for the ZITADEL of a user's chart, in its namespace's Secrets or its pods.
+
+`part` is the entry `identity` of the platform file, the YAML that describes the servers to test. The stand-in is our
+imitation of ZITADEL.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.platform_file import Part
+from chaosblink.platforms.kubernetes import file_objects
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json
+from chaosblink.platforms.kubernetes.execution import output_of
+
+TOKEN_FILE_VARIABLES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
+"""The variables that name the file in which ZITADEL or its stand-in leaves the first administrator's token."""
+NO_ADMINISTRATOR = (
+    "ZITADEL's test users cannot be created, because no Secret in {namespace} has an administrator's token or key. "
+    "In ZITADEL's chart, set zitadel.configmapConfig.FirstInstance.Org.Machine to "
+    "{{Machine: {{Username: iam-admin, Name: Admin}}, MachineKey: {{Type: 1}}}} before the first installation; "
+    "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Administrator:
+    """A personal access token or a machine key, and where it was found."""
+
+    source: str
+    token: str = field(default="", repr=False)
+    key: Json = field(default_factory=dict, repr=False)
+
+
+def find_administrator(api: Api, part: Part) -> Administrator:
+    """Return the administrator of an entry's servers; PlatformError with the values to set if there is none."""
+    if found := next(_administrators_in_secrets(api, part.namespace), None) or next(
+        _administrators_in_pods(api, part), None
+    ):
+        return found
+    raise PlatformError(NO_ADMINISTRATOR.format(namespace=part.namespace))
+
+
+def _administrators_in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
+    """Yield tokens, then keys. A token counts only if its Secret's name says `admin`: others may be for anything."""
+    listed = api.ask("list secrets", f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type=Opaque")["items"]
+    keys = {each["metadata"]["name"]: each.get("data") or {} for each in listed}
+    likeliest_first = sorted(keys, key=lambda name: ("iam-admin" not in name, "admin" not in name, name))
+    for name in likeliest_first:
+        if "admin" in name and "pat" in keys[name]:  # a personal access token
+            yield Administrator(f"the Secret {name}", api.secret(namespace, name)["pat"].decode().strip())
+    for name in likeliest_first:
+        for file in (key for key in keys[name] if key.endswith(".json")):
+            with suppress(ValueError):
+                content = json.loads(api.secret(namespace, name)[file])
+                if _is_machine_key(content):
+                    yield Administrator(f"the Secret {name}", key=content)
+
+
+def _is_machine_key(content: object) -> bool:
+    if not isinstance(content, dict):
+        return False
+    return content.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= content.keys()
+
+
+def _administrators_in_pods(api: Api, part: Part) -> Iterator[Administrator]:
+    """Yield the tokens in the files that the servers' `TOKEN_FILE_VARIABLES` name."""
+    for server in file_objects.selected_members(api, part):
+        container = next(
+            each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.container_name
+        )
+        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILE_VARIABLES):
+            with suppress(PlatformError):
+                token = output_of(
+                    api, (server.namespace, server.instance.name, server.container_name), ["cat", str(file)]
+                )
+                yield Administrator(f"{file} in {server.instance.name}", token.strip())
