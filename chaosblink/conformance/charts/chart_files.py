@@ -10,6 +10,7 @@ import io
 import re
 import tarfile
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -54,20 +55,35 @@ class ChartFiles:
 
     @property
     def templates(self) -> str:
-        return "\n".join(self.text(name) for name in self.files if re.match("templates/(?!NOTES.txt)", name))
+        return "\n".join(map(self.text, self._template_names))
+
+    @cached_property
+    def _template_names(self) -> list[str]:
+        return [name for name in self.files if re.match("templates/(?!NOTES.txt)", name)]
+
+    def templates_that_name(self, key: tuple[str, ...]) -> list[str]:
+        """Return the texts of its own and its sub-charts' templates that spell a whole key, as in `.Values.db.size`."""
+        spelt = re.compile(re.escape(f".Values.{'.'.join(key)}".encode()) + rb"(?![\w.])")
+        own = [self.text(name) for name in self._template_names if spelt.search(self.files[name])]
+        if key[0] == "global":
+            return own + [text for chart in self.children.values() for text in chart.templates_that_name(key)]
+        if len(key) > 1 and key[0] in self.children:
+            return own + self.children[key[0]].templates_that_name(key[1:])
+        return own
 
     @property
     def wording(self) -> str:
         """The text of its own and its sub-charts' templates and schemas, which holds no values."""
         own = [self.text(name) for name in self.files if re.match(r"templates/|values\.schema|Chart", name)]
-        return "\n".join([*own, *(chart.wording for chart in self.children().values())])
+        return "\n".join([*own, *(chart.wording for chart in self.children.values())])
 
     @property
     def dependencies(self) -> list[dict[str, Any]]:
         return mappings_at(self.data("Chart.yaml"), "dependencies")
 
+    @cached_property
     def children(self) -> dict[str, ChartFiles]:
-        """Return its sub-charts by the key of their values."""
+        """Its sub-charts by the key of their values."""
         folders: dict[str, dict[str, bytes]] = {}  # the files of each folder or archive in charts/
         for name, content in self.files.items():
             if match := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
@@ -84,12 +100,12 @@ class ChartFiles:
 
     def inherited(self) -> dict[str, Any]:
         """Return the defaults of its sub-charts, each under its key."""
-        return {key: merged(chart.inherited(), chart.data("values.yaml")) for key, chart in self.children().items()}
+        return {key: merged(chart.inherited(), chart.data("values.yaml")) for key, chart in self.children.items()}
 
     def switches(self) -> set[tuple[str, ...]]:
         """Return the paths of the values that Helm itself reads to turn sub-charts on and off."""
         conditions = [path for one in self.dependencies for path in text_at(one, "condition").split(",")]
-        below = {(key, *path) for key, chart in self.children().items() for path in chart.switches()}
+        below = {(key, *path) for key, chart in self.children.items() for path in chart.switches()}
         return {tuple(path.strip().split(".")) for path in conditions if path} | below
 
 

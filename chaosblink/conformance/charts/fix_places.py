@@ -202,7 +202,7 @@ class FixLocator:
         if (keys := sub_chart_keys(source)) not in self._charts:
             chart = values.chart
             for key in keys:
-                chart = chart.children().get(key) or ChartFiles({}, f"{chart.folder}charts/{key}/", is_packed=True)
+                chart = chart.children.get(key) or ChartFiles({}, f"{chart.folder}charts/{key}/", is_packed=True)
             self._charts[keys] = chart
         return self._charts[keys]
 

@@ -1,7 +1,12 @@
 """Learns which Helm values have an effect, by changing them, rendering the chart again and comparing.
 
-A render takes time, and a chart may have hundreds of values. So a whole group of values is changed at once, and split
-only if the render differs. The rule about unused values (`values.py`) is the caller.
+A render takes time, and a chart may have hundreds of values. So many values are changed in one render:
+
+- If the render stays the same, none of them has an effect.
+- Each changed text or number carries a unique *mark*. A value whose mark shows in the render has an effect.
+- Only the values that are still undecided are split into smaller groups, and tried again.
+
+The rule about unused values (`values.py`) is the caller.
 """
 
 from __future__ import annotations
@@ -12,15 +17,27 @@ import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaosblink.conformance.charts.objects import merged, nested
 from chaosblink.conformance.charts.renderer import Renderer
 
 Key = tuple[str, ...]
 """The path of a value, such as `("db", "replicaCount")`."""
+Changes = Mapping[Key, Any]
+"""A new value for each key."""
 MOST_RENDERS = 400
 """The limit for one chart. Values that are still undecided then are reported as not tried."""
+_MARK = re.compile(r"zq\d+qz|\.0\d{4}79\b")
+"""The mark that `marked_change` gives a text or a number."""
+
+
+class NoEffect(NamedTuple):
+    """The keys that have shown no effect."""
+
+    proven: set[Key]
+    untried: set[Key]
+    """The keys for which the limit of renders did not suffice."""
 
 
 class Prober:
@@ -37,43 +54,51 @@ class Prober:
         )
         renderer.skip_schema()  # a changed value must not fail for its form
         # Three renders without a change show which lines are random.
-        first, *others = [self._lines(manifests or "") for manifests in self._render_each([{}, {}, {}])]
+        first, *others = [(manifests or "").split("\n") for manifests in self._render_each([{}, {}, {}])]
         self.is_repeatable = len(first) > 1 and all(len(lines) == len(first) for lines in others)
         """Whether equal values give renders of equal length. Otherwise, lines cannot be compared."""
-        self._length = len(first)
-        self._objects = first.count("---")
-        variants_by_line = enumerate(zip(first, *others, strict=False))
-        self._stable = {index: variants[0] for index, variants in variants_by_line if len(set(variants)) == 1}
-        """The lines that are the same in every render, by their index."""
+        self._line_count = len(first)
+        self._object_count = first.count("---")
+        self._stable_lines = {
+            index: line
+            for index, (line, *repeats) in enumerate(zip(first, *others, strict=False))
+            if all(self._is_same_line(line, repeat) for repeat in repeats)
+        }
 
-    def _lines(self, manifests: str) -> list[str]:
-        return self._clock.sub("", manifests).split("\n")
+    def _is_same_line(self, one: str, other: str) -> bool:
+        return one == other or self._clock.sub("", one) == self._clock.sub("", other)
 
-    def _render_each(self, changes: list[Mapping[Key, Any]]) -> list[str | None]:
+    def _render_each(self, change_sets: list[Changes]) -> list[str | None]:
         """Render once for each set of changes. The result is None where the chart refuses them."""
 
-        def render(change: Mapping[Key, Any]) -> str | None:
+        def render(changes: Changes) -> str | None:
             values = self._given
-            for key, value in change.items():
+            for key, value in changes.items():
                 values = merged(values, nested(key, value))
             return self._renderer.with_values(values)
 
-        self.renders += len(changes)
+        self.renders += len(change_sets)
         with ThreadPoolExecutor(min(4, os.cpu_count() or 1)) as pool:
-            return list(pool.map(render, changes))
+            return list(pool.map(render, change_sets))
 
     def _is_unchanged(self, manifests: str | None) -> bool:
-        lines = self._lines(manifests or "")
-        return len(lines) == self._length and all(lines[index] == line for index, line in self._stable.items())
+        lines = (manifests or "").split("\n")
+        if len(lines) != self._line_count:
+            return False
+        return all(self._is_same_line(line, lines[index]) for index, line in self._stable_lines.items())
 
-    def without_effect(self, changes: Mapping[Key, Any], groups: Iterable[list[Key]]) -> tuple[set[Key], set[Key]]:
-        """Return the keys whose change leaves the render as it is, and those left untried at the limit.
+    def _marks_in(self, manifests: str | None) -> set[str]:
+        """Return the marks that prove an effect.
 
-        `changes` has a new value for each key, and `groups` are the first sets to try. A new text that shows up in the
-        render has proved its effect, and leaves its group. That does not hold if the number of objects has changed:
-        then another change of the group may have turned on its template.
+        None does if the number of objects has changed: then another value's change may have turned on their template.
         """
-        without_effect: set[Key] = set()
+        if not manifests or manifests.split("\n").count("---") != self._object_count:
+            return set()
+        return set(_MARK.findall(manifests))
+
+    def find_ineffective(self, changes: Changes, groups: Iterable[list[Key]]) -> NoEffect:
+        """Find the keys whose change leaves the render as it is. Each of the `groups` first gets one render."""
+        ineffective: set[Key] = set()
         waiting = [group for group in groups if group]
         while waiting and (renders_left := MOST_RENDERS - self.renders) > 0:
             tried = waiting[:renders_left]
@@ -81,19 +106,17 @@ class Prober:
             renders = self._render_each([{key: changes[key] for key in group} for group in tried])
             for group, manifests in zip(tried, renders, strict=True):
                 if self._is_unchanged(manifests):
-                    without_effect.update(group)
+                    ineffective.update(group)
                 elif len(group) > 1:
-                    has_same_objects = manifests and manifests.split("\n").count("---") == self._objects
-                    unproven = [
-                        key for key in group if not (has_same_objects and _shows(changes[key], manifests or ""))
-                    ]
-                    if len(unproven) == len(group):
-                        waiting += split(unproven)
-                    elif unproven:
-                        waiting.append(unproven)
-        return without_effect, {key for group in waiting for key in group}
+                    shown = self._marks_in(manifests)
+                    undecided = [key for key in group if _mark_of(changes[key]) not in shown]
+                    if len(undecided) == len(group):
+                        waiting += split(undecided)
+                    elif undecided:
+                        waiting.append(undecided)
+        return NoEffect(ineffective, untried={key for group in waiting for key in group})
 
-    def only_together(self, changes: Mapping[Key, Any]) -> set[Key]:
+    def find_effective_together(self, changes: Changes) -> set[Key]:
         """Return the keys whose changes have no effect alone, but together, as in a template's `or`.
 
         Changes are accumulated for as long as the render stays the same. That finds only the last one of such a set, so
@@ -128,20 +151,23 @@ def split(keys: list[Key]) -> list[list[Key]]:
     return list(groups.values())
 
 
-def changed(value: Any, serial: int) -> Any:
-    """Return another value of the same type. Its texts end in a mark such as `zq7qz`, which no other value has."""
+def marked_change(value: Any, serial: int) -> Any:
+    """Return another value of the same type, with a mark that no other `serial` gives.
+
+    With the serial 7, `a` becomes `azq7qz`, and 3 becomes 4.0000779. A template that counts with that number takes it
+    for 4, so it makes no more pods or addresses than that. A switch is only flipped.
+    """
     if isinstance(value, bool):
         return not value
     if isinstance(value, int | float):
-        return value + 1
+        return float(f"{int(value) + 1}.0{serial:04d}79") if abs(value) < 10**6 else value + 1  # Helm prints 1e+06
     if isinstance(value, list):
-        return [changed(one, serial) for one in value]
+        return [marked_change(one, serial) for one in value]
     if isinstance(value, dict):
-        return {str(key): changed(one, serial) for key, one in value.items()}
+        return {str(key): marked_change(one, serial) for key, one in value.items()}
     return f"{'' if value is None else value}zq{serial}qz"
 
 
-def _shows(value: Any, manifests: str) -> bool:
-    """Return whether the mark of a changed value is in the manifests."""
-    mark = re.search(r"zq\d+qz", str(value))
-    return bool(mark and mark[0] in manifests)
+def _mark_of(changed_value: Any) -> str | None:
+    mark = _MARK.search(str(changed_value))
+    return mark[0] if mark else None

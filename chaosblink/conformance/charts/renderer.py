@@ -225,7 +225,8 @@ class Renderer:
     def _template(self, *more: str, given: str = "") -> Result:
         where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}"
         words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
-        return self._run("template", *words, given=given)
+        # Helm ends within a second, and collects garbage for a fifth of that time unless its heap may grow fivefold.
+        return self._run("template", *words, given=given, GOGC="400")
 
     def _build_dependencies(self) -> None:
         """Continue with a copy that has its dependencies. The user's list of repositories stays as it is."""

@@ -6,6 +6,8 @@ A key is the path of a value, such as `("db", "replicaCount")`. The score only o
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Iterable
 from difflib import SequenceMatcher, get_close_matches
 
 from chaosblink.conformance.charts.probing import Key
@@ -14,6 +16,38 @@ _ALIKE = 0.8
 """The least ratio of difflib at which one name counts as a misspelling of another."""
 _MOST_OTHER_PARENTS = 2
 """A candidate with more parents that the written key lacks belongs to another part of the chart."""
+
+
+class KeysByName:
+    """The keys that a chart declares. It may have thousands, so only those with a similar name are scored."""
+
+    def __init__(self, keys: Iterable[Key]) -> None:
+        self._by_last_name: dict[str, list[Key]] = defaultdict(list)
+        for key in keys:
+            self._by_last_name[key[-1].lower()].append(key)
+        self._alike: dict[str, list[str]] = {}
+
+    def named_like(self, written: Key) -> list[Key]:
+        """Return the keys whose last name resembles any name in a written key. Only these can have a `likeness`."""
+        last_names = {alike for name in written for alike in self._names_like(name.lower())}
+        return [key for last_name in last_names for key in self._by_last_name[last_name]]
+
+    def _names_like(self, name: str) -> list[str]:
+        if name not in self._alike:
+            spelling = SequenceMatcher(b=name)
+            self._alike[name] = []
+            for other in self._by_last_name:
+                spelling.set_seq1(other)
+                # Both are upper bounds of the ratio, and the first is the cheaper one.
+                may_be_misspelt = spelling.real_quick_ratio() >= _ALIKE and spelling.quick_ratio() >= _ALIKE
+                if may_be_misspelt or _overlap(name, other):
+                    self._alike[name].append(other)
+        return self._alike[name]
+
+
+def _overlap(name: str, other: str) -> bool:
+    """Return whether one long name contains the other, as with `replicas` and `replicaCount`."""
+    return min(len(name), len(other)) > 5 and (name.endswith(other) or name[:-1] in other)
 
 
 def up_to_mapping(key: Key, mapping: Key) -> Key:
@@ -30,11 +64,9 @@ def likeness(written: Key, candidate: Key, is_open: bool) -> float:
     name = written[-1].lower()
     other_name = candidate[-1].lower()
     is_below = candidate[: len(written) - 1] == written[:-1]  # it lies below the written key's parent
-    are_long = min(len(name), len(other_name)) > 5
-    # One name contains the other, as with `replicas` and `replicaCount`.
-    overlaps = is_below and are_long and (name.endswith(other_name) or name[:-1] in other_name)
+    overlaps = is_below and _overlap(name, other_name)
     spelling = SequenceMatcher(None, name, other_name)
-    if not overlaps and (spelling.real_quick_ratio() < _ALIKE or spelling.ratio() < _ALIKE):
+    if not overlaps and spelling.ratio() < _ALIKE:
         return 0
 
     # A short name such as `enabled` or `size` occurs everywhere, so it must also be in about the same place.

@@ -3,7 +3,7 @@
 `Values` works in three steps:
 
 1. `written` selects the values that ask for something.
-2. `without_effect` changes each of them and renders the chart again (`probing.py`).
+2. `ineffective` changes each of them and renders the chart again (`probing.py`).
 3. `nearest` finds the key that was probably meant (`similar_keys.py`), and proves that this one has an effect.
 
 A key is the path of a value, such as `("db", "replicaCount")`. The rules at the end put the outcome into words.
@@ -15,15 +15,15 @@ import re
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import pairwise
-from typing import Any, NamedTuple
+from typing import Any
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at, mappings_at, merged, text_at
-from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
+from chaosblink.conformance.charts.probing import MOST_RENDERS, Changes, Key, NoEffect, Prober, marked_change
 from chaosblink.conformance.charts.renderer import Renderer
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
-from chaosblink.conformance.charts.similar_keys import likeness, up_to_mapping
+from chaosblink.conformance.charts.similar_keys import KeysByName, likeness, up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.conformance.charts.value_places import ValuePlaces
 from chaosblink.recording.chart_results import DO_VALUES_MATTER
@@ -33,17 +33,9 @@ _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
 )
 """The only `key=value` pairs that a finding shows: switches, sizes and counts, which are no secrets."""
+_EMPTY: tuple[Any, ...] = (None, "", [], {})
 _TRIED = 3
 """How many similar keys are tried for an effect."""
-
-
-class NoEffect(NamedTuple):
-    """The outcome of trying every value."""
-
-    keys: list[Key]
-    """The values that change nothing."""
-    untried: int
-    """For how many other values the limit of renders did not suffice."""
 
 
 class Values:
@@ -84,7 +76,7 @@ class Values:
         given = dict(flattened(self._given))
         written = {}
         for key, value in flattened(merged(self._own, self._given)):
-            if value in (None, "", [], {}) or value == self.defaults.get(key):
+            if value in _EMPTY or value == self.defaults.get(key):
                 continue
             is_only_a_default = key not in given and self._is_used_by_own_templates(key[0])
             is_read_by_helm = key in switches or key[0] == "tags"
@@ -101,48 +93,69 @@ class Values:
         return any(mapping_at(self.effective, *flag[:-1]).get(flag[-1]) is False for flag in real)
 
     @cached_property
-    def without_effect(self) -> NoEffect:
+    def _no_effect(self) -> NoEffect:
         """The values that can be both changed and deleted without changing the render."""
-        changes = {key: changed(value, serial) for serial, (key, value) in enumerate(self.written.items())}
-        switches = [key for key, value in changes.items() if isinstance(value, bool)]
-        others = [key for key, value in changes.items() if not isinstance(value, bool)]
-        unchanged, untried = self.prober.without_effect(changes, [*split(switches), *split(others)])
+        changes = {key: marked_change(value, serial) for serial, (key, value) in enumerate(self.written.items())}
+        when_changed = self.prober.find_ineffective(changes, self._first_groups(changes))
         # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
-        deletions = {key: self.defaults.get(key) for key in changes if key in unchanged}
-        deletable, undecided = self.prober.without_effect(deletions, [list(deletions)])
-        only_together = self.prober.only_together({key: value for key, value in deletions.items() if key in deletable})
+        deletions = {key: self.defaults.get(key) for key in changes if key in when_changed.proven}
+        when_deleted = self.prober.find_ineffective(deletions, [list(deletions)])
+        deletable = {key: value for key, value in deletions.items() if key in when_deleted.proven}
+        backups = self.prober.find_effective_together(deletable)
+        untried = when_changed.untried | when_deleted.untried
         if self.prober.renders >= MOST_RENDERS:  # that search was cut short, so its keys are not proven
-            undecided |= only_together
-        return NoEffect([key for key in changes if key in deletable - only_together], len(untried | undecided))
+            untried |= backups
+        return NoEffect(when_deleted.proven - backups, untried)
+
+    @cached_property
+    def ineffective(self) -> list[Key]:
+        """The keys that change nothing, in the order in which they are written."""
+        return [key for key in self.written if key in self._no_effect.proven]
+
+    @property
+    def untried_count(self) -> int:
+        """For how many values the limit of renders did not suffice."""
+        return len(self._no_effect.untried)
+
+    def _first_groups(self, changes: Changes) -> list[list[Key]]:
+        """Group changes so that few renders decide them all. A wrong guess costs only further renders.
+
+        Texts and numbers prove their effect by their marks, so all of a type share a render. A switch has no mark, so
+        it gets its own render, unless no chart declares or names it: then it probably has no effect.
+        """
+        switches = [key for key, value in changes.items() if isinstance(value, bool)]
+        numbers = [key for key, value in changes.items() if type(value) in (int, float)]
+        texts = [key for key, value in changes.items() if not isinstance(value, int | float)]
+        known = [key for key in switches if key in self.defaults or self._chart.templates_that_name(key)]
+        unknown = [key for key in switches if key not in known]
+        return [texts, numbers, unknown, *([key] for key in known)]
 
     @cached_property
     def nearest(self) -> dict[Key, Key]:
         """For each value without an effect, the most similar key that has one."""
-        ineffective = set(self.without_effect.keys)
-        known = [key for key in self.defaults if key not in ineffective]
-        similar = {key: self._similar_keys(key, known) for key in self.without_effect.keys}
+        known = KeysByName(key for key in self.defaults if key not in self._no_effect.proven)
+        similar = {key: self._similar_keys(key, known.named_like(key)) for key in self.ineffective}
         meant: dict[Key, Key] = {}
         for rank in range(_TRIED):
-            asked = {
-                key: candidates[rank]
-                for key, candidates in similar.items()
-                if key not in meant and rank < len(candidates)
+            guesses = {key: others[rank] for key, others in similar.items() if key not in meant and rank < len(others)}
+            changes = {
+                guess: marked_change(self._value_to_change(guess, self.written[key]), serial)
+                for serial, (key, guess) in enumerate(guesses.items())
             }
-            changes = {other: self._different_value(other, self.written[key]) for key, other in asked.items()}
-            groups = [[key] for key in changes]
-            also_ineffective, untried = self.prober.without_effect(changes, groups)
-            meant |= {key: other for key, other in asked.items() if other not in also_ineffective | untried}
+            no_effect = self.prober.find_ineffective(changes, self._first_groups(changes))
+            wrong_guesses = no_effect.proven | no_effect.untried
+            meant |= {key: guess for key, guess in guesses.items() if guess not in wrong_guesses}
         return meant
 
-    def _different_value(self, key: Key, wanted: Any) -> Any:
-        """Return a value for a key that differs from its present one, and has the type of that or of `wanted`."""
-        now = self.effective_value(key)
-        return changed(wanted if now in (None, "", [], {}) else now, 0)
+    def _value_to_change(self, key: Key, wanted: Any) -> Any:
+        """Return the present value of a key. An empty one does not show the key's type, so `wanted` replaces it."""
+        present = self.effective_value(key)
+        return wanted if present in _EMPTY else present
 
-    def _similar_keys(self, key: Key, known: list[Key]) -> list[Key]:
+    def _similar_keys(self, key: Key, candidates: list[Key]) -> list[Key]:
         """Return the most similar keys. A mapping without defaults, such as `resources`, stands for all inside it."""
         scored = []
-        for other in (one for one in known if self._may_mean(key, one)):
+        for other in (one for one in candidates if self._may_mean(key, one)):
             is_open = self.defaults[other] in (None, {})
             if score := likeness(up_to_mapping(key, other) if is_open else key, other, is_open):
                 scored.append((score, other))
@@ -174,13 +187,12 @@ def unread(values: Values) -> ChartFindings:
     if values.written and not values.prober.is_repeatable:
         yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
     elif values.written:
-        ineffective, untried = values.without_effect
         groups: dict[tuple[str, Key, Key], list[Key]] = {}  # by file, wrong part and what was meant
-        for key in ineffective:
+        for key in values.ineffective:
             groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
         order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
         yield from (Violation(_finding_text(values, old, new, keys)) for (_, old, new), keys in order)
-        if untried:
+        if untried := values.untried_count:
             yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
             yield Unexamined(f"the effect of {untried} values")
 
@@ -195,7 +207,7 @@ def _mistake_in(key: Key, values: Values) -> tuple[Key, Key]:
         in_use = [
             other
             for other in (*values.defaults, *values.written)
-            if other[0] == key[0] and other not in values.without_effect.keys
+            if other[0] == key[0] and other not in values.ineffective
         ]
         depth = next((n for n in range(1, len(key)) if all(other[:n] != key[:n] for other in in_use)), len(key))
         return key[:depth], ()
@@ -244,7 +256,7 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
 def unread_addresses(values: Values) -> ChartFindings:
     """Check the addresses in values without an effect, so that the user can correct both mistakes at once."""
     release = values.release
-    ineffective = values.without_effect.keys if values.written and values.prober.is_repeatable else []
+    ineffective = values.ineffective if values.written and values.prober.is_repeatable else []
     for key, place, value in ((one, *layer) for one in ineffective for layer in values.layers(one)):
         # The value is either a list of environment variables, or a single setting.
         variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
