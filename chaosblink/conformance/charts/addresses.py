@@ -19,6 +19,7 @@ from pathlib import PurePosixPath
 
 from chaosblink.conformance.charts.objects import Object, as_text, flattened, int_at, mappings_at, texts_at
 from chaosblink.conformance.charts.release import Container, Release, Workload, known_signs
+from chaosblink.conformance.charts.similar_names import NameIndex
 from chaosblink.system.text_files import FileError
 from chaosblink.system.yaml_files import kubernetes_documents
 
@@ -72,7 +73,10 @@ class Address:
         if not service:
             return []
         containers = [
-            container for workload in release.behind(service) for container in workload.containers if container.kind
+            container
+            for workload in release.selected_by(service)
+            for container in workload.containers
+            if container.kind
         ]
         service_ports = [port for port in mappings_at(service.spec, "ports") if int_at(port, "port") == self.port]
         if targets := {as_text(port.get("targetPort", self.port)) for port in service_ports}:
@@ -90,30 +94,38 @@ def spreads_over(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
     selector = texts_at(service.spec, "selector").items()
     # A selector for a role needs a label that only running pods get, so the pod template does not match it.
-    unfiltered = [workload for workload in release.behind(service) if selector <= workload.labels.items()]
+    unfiltered = [workload for workload in release.selected_by(service) if selector <= workload.labels.items()]
     return sum(
         workload.replicas for workload in unfiltered if any(container.kind == kind for container in workload.containers)
     )
 
 
-def nearest_service(release: Release, address: Address) -> Object | None:
-    """Return the Service that a missing one was probably meant to be."""
-    services = release.every("Service")
-    if same_name := [
-        resource
-        for resource in services
-        if resource.name == address.service or resource.name.endswith(f"-{address.service}")
-    ]:
-        return same_name[0]
-    of_its_kind = {container.workload for container in release.of_kind(address.kind)}
-    fitting = [  # they lead to that kind of server, and are not headless
-        resource
-        for resource in services
-        if of_its_kind & set(release.behind(resource)) and resource.spec.get("clusterIP") != "None"
-    ]
-    return max(
-        fitting, key=lambda resource: SequenceMatcher(None, resource.name, address.service).ratio(), default=None
-    )
+class ServiceFinder:
+    """Finds the Service of a release that an address without one was probably meant for."""
+
+    def __init__(self, release: Release) -> None:
+        self._release = release
+        self._every = NameIndex(release.every("Service"))
+        self._by_server_kind: dict[str, NameIndex] = {}
+
+    def nearest(self, address: Address) -> Object | None:
+        """Return a Service with the same name but for a prefix, or else the most similar one for such a server."""
+        if same_name := self._every.ending_in(address.service):
+            return same_name[0]
+        candidates = self._leading_to(address.kind).candidates_for(address.service)
+        return max(candidates, key=lambda one: SequenceMatcher(None, one.name, address.service).ratio(), default=None)
+
+    def _leading_to(self, kind: str) -> NameIndex:
+        """Return the Services that lead to a kind of server, except the headless ones."""
+        if kind not in self._by_server_kind:
+            workloads = {container.workload for container in self._release.of_kind(kind)}
+            self._by_server_kind[kind] = NameIndex(
+                service
+                for service in self._release.every("Service")
+                if workloads.intersection(self._release.selected_by(service))
+                and service.spec.get("clusterIP") != "None"
+            )
+        return self._by_server_kind[kind]
 
 
 def of_workload(workload: Workload, words: Mapping[str, str]) -> list[Address]:

@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterator
+from functools import cache
 from typing import Any
 
 from chaosblink import components
@@ -139,6 +140,7 @@ def is_spread(workload: Workload) -> bool:
     )
 
 
+@cache
 def _has_peers(kind: str) -> bool:
     """Return whether the servers of a kind have a leader, or elect one."""
     electors = [components.SERVER_CLASSES[one].elected_by for one in components.platform_file_kinds()]
@@ -157,15 +159,11 @@ def budgets(release: ChartRelease) -> ChartFindings:
     for workload in _replicated_workloads(release):
         yield HOLDS
         values = release.repair(workload, "chart-budgets")
-        selecting = workload.selected_by("PodDisruptionBudget", "selector")
+        selecting = release.selecting(workload, "PodDisruptionBudget")
         if not selecting:
             yield Violation(f"{workload} has no disruption budget", values=values, about=workload)
             continue
-        selector = mapping_at(selecting[0].spec, "selector")
-        neighbours = [
-            other for other in release.workloads if other.namespace == workload.namespace and not other.is_job
-        ]
-        covered = sum(other.replicas for other in neighbours if other.may_match(selector))
+        covered = sum(other.replicas for other in release.selected_by(selecting[0]) if not other.is_job)
         # Servers that vote need their majority. Of any others, one is enough.
         votes = any(container.kind in voting for container in workload.containers) and workload.replicas > 2
         spare = (workload.replicas - 1) // 2 if votes else covered - 1
@@ -199,11 +197,7 @@ def policies(release: ChartRelease) -> ChartFindings:
     for source, target, port in _connections(release):
         yield HOLDS
         for workload, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
-            applying = [
-                resource
-                for resource in workload.selected_by("NetworkPolicy", "podSelector")
-                if _restricts(resource, side)
-            ]
+            applying = [one for one in release.selecting(workload, "NetworkPolicy") if _restricts(one, side)]
             if applying and not any(_admits(resource, side, peer, target, port) for resource in applying):
                 whom = "each other" if source is target.workload else target
                 why = f"the {applying[0]} keeps the pods of {source} from reaching {whom} on port {port}"
@@ -239,15 +233,12 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
 
 def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:
     """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
+    if not kind:
+        return []
+    workloads = dict.fromkeys(server.workload for server in servers)
+    sidecars = [container for workload in workloads for container in workload.containers if container.kind == kind]
     first = servers[0].workload
-    electors = [elector for elector in release.of_kind(kind) if elector.workload.namespace == first.namespace]
-    sidecars = [elector for elector in electors if any(elector.workload is server.workload for server in servers)]
-    if sidecars:
-        return sidecars
-    standalone = [
-        elector for elector in electors if all(other.kind in ("", kind) for other in elector.workload.containers)
-    ]
-    return [elector for elector in standalone if elector.workload.object.chart == first.object.chart]
+    return sidecars or release.standalone_servers.get((kind, first.namespace, first.object.chart), [])
 
 
 def _restricts(policy: Object, side: str) -> bool:

@@ -142,12 +142,9 @@ class FixLocator:
 
     def _with_its_configuration(self, resource: Object) -> list[Object]:
         """Return an object, and for a workload also the ConfigMaps and Secrets that it uses."""
-        used = [
-            self._release.find(kind, workload.namespace, name)
-            for workload in self._release.workloads
-            if workload.object is resource
-            for kind, name, _ in workload.references()
-        ]
+        workload = self._release.workload_of.get(resource)
+        references = workload.references() if workload else ()
+        used = [self._release.find(kind, resource.namespace, name) for kind, name, _ in references]
         return [resource, *filter(None, dict.fromkeys(used))]
 
     def _holder_of_setting(self, resource: Object, settings: tuple[str, ...]) -> Object:
@@ -160,7 +157,7 @@ class FixLocator:
     def _texts_of(self, resource: Object) -> Iterator[str]:
         """Yield everything in an object, and for a workload also its variables and files."""
         yield from _texts(resource.data)
-        for workload in (one for one in self._release.workloads if one.object is resource):
+        if workload := self._release.workload_of.get(resource):
             for container in workload.all_containers:
                 yield from (container.everything, *container.readable.values())
 

@@ -12,9 +12,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import PurePosixPath
-from typing import Any, NamedTuple
+from typing import Any
 
 from chaosblink.components.installers import INSTANCE_LABEL, PROXY_OR_EXPORTER, image_name
+from chaosblink.conformance.charts.container_settings import SettingsReader, Value
+from chaosblink.conformance.charts.label_index import POD_NAME, SET_BY_CONTROLLER, SET_BY_SERVER, LabelIndex
 from chaosblink.conformance.charts.objects import (
     Object,
     as_text,
@@ -31,7 +33,6 @@ from chaosblink.conformance.charts.objects import (
 from chaosblink.conformance.charts.references import (
     CONFIG_MAP,
     Reference,
-    content_of,
     mounted_sources,
     required_references,
     source_name,
@@ -40,27 +41,9 @@ from chaosblink.conformance.charts.references import (
 from chaosblink.discovery.recognition import server_kind, signs_by_kind
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
-_SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$")
-"""Labels that a running server gets from its operator or from itself."""
-_FROM_CONTROLLER = {
-    "StatefulSet": "apps.kubernetes.io/pod-index|controller-revision-hash",
-    "DaemonSet": "controller-revision-hash|pod-template-generation",
-    "Deployment": "pod-template-hash",
-    "Job": "(batch.kubernetes.io/)?(job-name|controller-uid|job-completion-index)",
-}
-"""The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
 """The types of volume that outlive a pod."""
-_LONGEST_HOST = 253
 known_signs = cache(signs_by_kind)
-
-
-class Value(NamedTuple):
-    """The content of a variable or a mounted file. Its `text` is None if the manifests do not hold it."""
-
-    text: str | None
-    origin: str
-    """Where it comes from, in words that are safe to print."""
 
 
 def _is_test(resource: Object) -> bool:
@@ -68,7 +51,10 @@ def _is_test(resource: Object) -> bool:
 
 
 class Release:
-    """The objects of one or more Helm releases, without their tests."""
+    """The objects of one or more Helm releases, without their tests.
+
+    There may be thousands, and the rules ask about each. So every look-up goes through an index that is built once.
+    """
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.objects = [resource for resource in objects if not _is_test(resource)]
@@ -77,18 +63,25 @@ class Release:
         for resource in self.objects:
             self._by_kind[resource.kind].append(resource)
         self._by_name = {(resource.kind, resource.namespace, resource.name): resource for resource in self.objects}
-        self.workloads = [Workload(self, resource) for resource in self.objects if resource.kind in _WORKLOADS]
+        self.kinds_and_names = {(resource.kind, resource.name) for resource in self.objects}
         self.namespaces = {resource.namespace for resource in self.objects}
         self.namespaces |= {created.name for created in self.every("Namespace")}
+        self.workloads = [Workload(self, resource) for resource in self.objects if resource.kind in _WORKLOADS]
+        self.workload_of = {workload.object: workload for workload in self.workloads}
+        self._by_label: LabelIndex[Workload] = LabelIndex()
+        for workload in self.workloads:
+            self._by_label.add(workload, workload.namespace, workload.labels)
+        self._selected: dict[Object, list[Workload]] = {}
+        self._selecting: dict[str, dict[Workload, list[Object]]] = {}
 
     def _assign_namespaces(self, namespace: str) -> None:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
         named: dict[str, Counter[str]] = defaultdict(Counter)
         for resource in (resource for resource in self.objects if resource.written_namespace):
             named[resource.release][resource.written_namespace] += 1
+        usual = {release: counts.most_common(1)[0][0] for release, counts in named.items()}
         for resource in self.objects:
-            usual = named[resource.release].most_common(1)
-            resource.default_namespace = namespace or (usual[0][0] if usual else "default")
+            resource.default_namespace = namespace or usual.get(resource.release, "default")
 
     def every(self, kind: str) -> list[Object]:
         return self._by_kind.get(kind, [])
@@ -96,11 +89,33 @@ class Release:
     def find(self, kind: str, namespace: str, name: str) -> Object | None:
         return self._by_name.get((kind, namespace, name))
 
-    def behind(self, service: Object) -> list[Workload]:
-        """Return the workloads among whose pods a Service chooses."""
-        selector = texts_at(service.spec, "selector")
-        near = [workload for workload in self.workloads if workload.namespace == service.namespace] if selector else []
-        return [workload for workload in near if workload.may_match({"matchLabels": selector}, with_role=True)]
+    def selected_by(self, resource: Object) -> list[Workload]:
+        """Return the workloads whose pods a Service, a PodDisruptionBudget or a NetworkPolicy may select."""
+        if resource not in self._selected:
+            selector = mapping_at(resource.spec, "podSelector" if resource.kind == "NetworkPolicy" else "selector")
+            is_service = resource.kind == "Service"
+            if is_service:
+                selector = {"matchLabels": selector}
+            labels = texts_at(selector, "matchLabels")
+            # An empty selector means no pod in a Service, and every pod elsewhere.
+            candidates = [] if is_service and not labels else self._by_label.candidates(resource.namespace, labels)
+            self._selected[resource] = [one for one in candidates if one.may_match(selector, with_role=is_service)]
+        return self._selected[resource]
+
+    def selecting(self, workload: Workload, kind: str) -> list[Object]:
+        """Return the Services, PodDisruptionBudgets or NetworkPolicies that may select a workload's pods."""
+        if kind not in self._selecting:
+            self._selecting[kind] = defaultdict(list)
+            for resource in self.every(kind):
+                for selected in self.selected_by(resource):
+                    self._selecting[kind][selected].append(resource)
+        return self._selecting[kind][workload]
+
+    @cached_property
+    def autoscalers(self) -> dict[tuple[str, str], Object]:
+        """The first HorizontalPodAutoscaler of each workload, by the workload's namespace and name."""
+        last_first = reversed(self.every("HorizontalPodAutoscaler"))
+        return {(one.namespace, text_at(one.spec, "scaleTargetRef", "name")): one for one in last_first}
 
     @cached_property
     def servers(self) -> list[Container]:
@@ -113,8 +128,25 @@ class Release:
             if container.kind
         ]
 
+    @cached_property
+    def _servers_by_kind(self) -> dict[str, list[Container]]:
+        by_kind = defaultdict(list)
+        for container in self.servers:
+            by_kind[container.kind].append(container)
+        return by_kind
+
     def of_kind(self, kind: str) -> list[Container]:
-        return [container for container in self.servers if container.kind == kind]
+        return self._servers_by_kind.get(kind, [])
+
+    @cached_property
+    def standalone_servers(self) -> dict[tuple[str, str, str], list[Container]]:
+        """The servers whose pods hold no other kind of server, by their kind, namespace and chart."""
+        by_place = defaultdict(list)
+        for server in self.servers:
+            workload = server.workload
+            if all(other.kind in ("", server.kind) for other in workload.containers):
+                by_place[server.kind, workload.namespace, workload.object.chart].append(server)
+        return dict(by_place)
 
     def sets(self, kind: str) -> list[list[Container]]:
         """Group the servers of a kind into clusters that were installed together.
@@ -174,15 +206,9 @@ class Workload:
     @cached_property
     def replicas(self) -> int:
         """The least number of its pods. A DaemonSet is assumed to have three."""
-        for scaler in self.release.every("HorizontalPodAutoscaler"):
-            if scaler.namespace == self.namespace and text_at(scaler.spec, "scaleTargetRef", "name") == self.name:
-                return int_at(scaler.spec, "minReplicas", default=1)
+        if scaler := self.release.autoscalers.get((self.namespace, self.name)):
+            return int_at(scaler.spec, "minReplicas", default=1)
         return int_at(self.object.spec, "replicas", default=3 if self.object.kind == "DaemonSet" else 1)
-
-    def selected_by(self, kind: str, key: str) -> list[Object]:
-        """Return the objects of a kind whose selector under `key` selects its pods."""
-        near = [resource for resource in self.release.every(kind) if resource.namespace == self.namespace]
-        return [resource for resource in near if self.may_match(mapping_at(resource.spec, key))]
 
     def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
         """Return whether a selector can select one of its pods, once they have their numbers and roles.
@@ -196,14 +222,14 @@ class Workload:
                 values = list_at(term, "values") or [f"{self.name}-0"]  # for `Exists`, any value will do
                 wanted += [(text_at(term, "key"), as_text(value)) for value in values]
         may_lead = any(key in self.labels for key, _ in wanted) or any(container.kind for container in self.containers)
-        roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
+        roles = {key: value for key, value in wanted if SET_BY_SERVER.search(key) and (with_role or key != "role")}
         from_controller = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
         return matches(selector, (roles if may_lead else {}) | from_controller | self.labels)
 
     def _gets_from_controller(self, key: str, value: str) -> bool:
-        if key == "statefulset.kubernetes.io/pod-name":
+        if key == POD_NAME:
             return self.object.kind == "StatefulSet" and value.rpartition("-")[0] == self.name
-        return bool(re.fullmatch(_FROM_CONTROLLER.get(self.object.kind.removeprefix("Cron"), ""), key))
+        return bool(re.fullmatch(SET_BY_CONTROLLER.get(self.object.kind.removeprefix("Cron"), ""), key))
 
     def comes_from(self, template: str) -> bool:
         """Return whether a template with this path made it. Unlike a chart's name, an alias does not change that."""
@@ -255,6 +281,7 @@ class Container:
         }
         self.is_in_front = bool(PROXY_OR_EXPORTER.search(f"{self.name} {self.image}"))
         """Whether it is a proxy or an exporter, which only stands in front of a server."""
+        self._settings = SettingsReader(self.workload.namespace, self.workload.release.find)
 
     def __str__(self) -> str:
         return str(self.workload)
@@ -284,34 +311,10 @@ class Container:
         usual = [port for port, name in self.ports.items() if port in signs.ports or name in signs.port_names]
         return next(iter([*usual, *self.ports, *signs.ports]), 0)
 
-    def _content(self, kind: str, source: dict[str, Any]) -> dict[str, str] | None:
-        holder = self.workload.release.find(kind, self.workload.namespace, source_name(source))
-        return content_of(holder) if holder else None
-
-    def _value(self, kind: str, source: dict[str, Any], key: str) -> Value:
-        return Value((self._content(kind, source) or {}).get(key), f"the key {key} of the {kind} {source_name(source)}")
-
     @cached_property
     def variables(self) -> dict[str, Value]:
         """Its environment, by name."""
-        environment: dict[str, Value] = {}
-        for entry in mappings_at(self.spec, "envFrom"):
-            for kind, source in sources_in(entry, "Ref"):
-                keys = self._content(kind, source) or {}
-                environment |= {text_at(entry, "prefix") + key: self._value(kind, source, key) for key in keys}
-        for entry in mappings_at(self.spec, "env"):
-            name = text_at(entry, "name")
-            text: str | None
-            if text_at(entry, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"):
-                text = self.workload.namespace
-            elif entry.get("valueFrom"):
-                text = None
-            else:
-                text = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, environment), text_at(entry, "value"))
-            environment[name] = Value(text, f"the variable {name}")
-            for kind, source in sources_in(mapping_at(entry, "valueFrom"), "KeyRef"):
-                environment[name] = self._value(kind, source, text_at(source, "key"))
-        return environment
+        return self._settings.variables(self.spec)
 
     def variable(self, pattern: str) -> str:
         """Return the text of the first variable whose name matches, or an empty one."""
@@ -320,18 +323,7 @@ class Container:
     @cached_property
     def files(self) -> dict[str, Value]:
         """Its files from ConfigMaps and Secrets, by path."""
-        by_path = {}
-        for path, mount in self.mounts.items():
-            sub_path = text_at(mount, "subPath")
-            for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
-                items = {text_at(item, "path"): text_at(item, "key") for item in mappings_at(source, "items")}
-                content = self._content(kind, source)
-                only_known_by_mount = sub_path and content is None
-                keys_by_file = items or {key: key for key in ([sub_path] if only_known_by_mount else content or ())}
-                for name, key in keys_by_file.items():
-                    if sub_path in ("", name):
-                        by_path[path if sub_path else f"{path}/{name}"] = self._value(kind, source, key)
-        return by_path
+        return self._settings.files(self.mounts, self.workload.volumes)
 
     @cached_property
     def readable(self) -> dict[str, str]:
@@ -366,7 +358,7 @@ class Container:
                 is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {source_name(source)}")
                 if not is_credential and (kind == CONFIG_MAP or is_named_config):
                     sources.append((kind, source))
-        rendered = {(resource.kind, resource.name) for resource in self.workload.release.objects}
+        rendered = self.workload.release.kinds_and_names
         return next(
             (f"the {kind} {source_name(one)}" for kind, one in sources if (kind, source_name(one)) not in rendered), ""
         )
@@ -380,9 +372,3 @@ class Container:
         """Return whether a path, or else any of its mounts, outlives the pod."""
         mounts = [self.mount_of(path)] if path else self.mounts.values()
         return any(disk in self.workload.volumes.get(text_at(one, "name"), {}) for one in mounts for disk in _DISKS)
-
-
-def _expanded(use: re.Match[str], variables: dict[str, Value]) -> str:
-    """Return what `$(NAME)` stands for. A long value stays unexpanded, so that a chain of them cannot explode."""
-    known = variables[use[1]].text if use[1] in variables else None
-    return known if known is not None and len(known) <= _LONGEST_HOST else use[0]

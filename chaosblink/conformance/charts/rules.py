@@ -22,6 +22,7 @@ import yaml
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
+from chaosblink.conformance.charts.addresses import ServiceFinder
 from chaosblink.conformance.charts.objects import Object, flattened, merged
 from chaosblink.conformance.charts.release import Container, Release, Workload
 from chaosblink.recording.chart_results import ChartResult, FixPlace, Problem
@@ -109,6 +110,19 @@ class ChartRelease(Release):
         return {
             workload: addresses.of_workload(workload, self.words) for workload in self.workloads if workload.replicas
         }
+
+    @cached_property
+    def service_finder(self) -> ServiceFinder:
+        return ServiceFinder(self)
+
+    @cached_property
+    def names_within_custom(self) -> set[str]:
+        """The value of every `name` in the custom resources. Their operators may create Services of these names."""
+        return {name for resource in self.custom for name in re.findall("'name': '([^']*)'", str(resource.spec))}
+
+    @cached_property
+    def foreign_names(self) -> tuple[str, ...]:
+        return tuple({resource.name for resource in self.foreign if resource.name})
 
     def repair(self, workload: Workload, name: str) -> Values | None:
         """Return the Helm values of a named repair for a workload; None unless it comes from a chart that we know."""

@@ -12,9 +12,11 @@ it as `Expected`.
 from __future__ import annotations
 
 import re
+from collections import defaultdict
+from collections.abc import Iterable
 from difflib import get_close_matches
 
-from chaosblink.conformance.charts.addresses import Address, nearest_service
+from chaosblink.conformance.charts.addresses import Address
 from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, matches, text_at, texts_at
 from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET, Reference, content_of
 from chaosblink.conformance.charts.release import Workload
@@ -31,6 +33,7 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     whole_name,
 )
+from chaosblink.conformance.charts.similar_names import NameIndex
 from chaosblink.recording.chart_results import WILL_IT_START
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
@@ -114,6 +117,9 @@ def references(release: ChartRelease) -> ChartFindings:
         (workload, reference) for workload in release.workloads for reference in dict.fromkeys(workload.references())
     ]
     used = {(reference.kind, workload.namespace, reference.name) for workload, reference in needs}
+    unused = _UnusedObjects(one for one in release.objects if (one.kind, one.namespace, one.name) not in used)
+    # An operator may create an object that has the name of its custom resource, or that this names.
+    from_operators = {name for one in release.custom for name in (one.name, *texts_at(one.spec).values())}
     for workload, (kind, name, key) in needs:
         yield HOLDS
         if holder := release.find(kind, workload.namespace, name):
@@ -124,27 +130,33 @@ def references(release: ChartRelease) -> ChartFindings:
                     settings=(whole_name(key),),
                 )
             continue
-        unused = [resource for resource in release.every(kind) if (kind, resource.namespace, resource.name) not in used]
-        yield _judge_missing_object(release, workload, Reference(kind, name), unused)
+        violation = None if name in from_operators else _misnamed_or_misplaced(workload, Reference(kind, name), unused)
+        yield violation or Expected(f"the {kind} {name} in {workload.namespace}")
 
 
-def _judge_missing_object(
-    release: ChartRelease, workload: Workload, needed: Reference, unused: list[Object]
-) -> Violation | Expected:
-    """Judge a missing object. It is a violation if an `unused` one has a similar name, or is in another namespace."""
-    kind, name, _ = needed
-    expected = Expected(f"the {kind} {name} in {workload.namespace}")
-    # An operator may create it.
-    if any(resource.name == name or name in texts_at(resource.spec).values() for resource in release.custom):
-        return expected
-    for other in unused:
-        if other.name == name and not any(map(_COPIED.search, other.annotations)):
+class _UnusedObjects:
+    """The objects that no pod refers to. One of them may be what a pod misses."""
+
+    def __init__(self, objects: Iterable[Object]) -> None:
+        self.by_kind_and_name: dict[tuple[str, str], list[Object]] = defaultdict(list)
+        by_place: dict[tuple[str, str], list[Object]] = defaultdict(list)
+        for one in objects:
+            self.by_kind_and_name[one.kind, one.name].append(one)
+            by_place[one.kind, one.namespace].append(one)
+        self.by_kind_and_namespace = {place: NameIndex(there) for place, there in by_place.items()}
+
+
+def _misnamed_or_misplaced(workload: Workload, missing: Reference, unused: _UnusedObjects) -> Violation | None:
+    """Return a violation if the chart was meant to make a missing object; None if that may come from outside."""
+    kind, name, _ = missing
+    for other in unused.by_kind_and_name[kind, name]:
+        if not any(map(_COPIED.search, other.annotations)):
             why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
             return Violation(why, "make the object in the pods' namespace", at=other, settings=("namespace:",))
-    neighbours = [resource.name for resource in unused if resource.namespace == workload.namespace]
-    alike = [other for other in neighbours if other.endswith(f"-{name}")]  # only a prefix is missing
+    neighbours = unused.by_kind_and_namespace.get((kind, workload.namespace), NameIndex([]))
+    alike = [other.name for other in neighbours.ending_in(name)]  # only a prefix is missing
     if not alike and kind == CONFIG_MAP:
-        alike = get_close_matches(name, neighbours, n=1, cutoff=0.9)
+        alike = get_close_matches(name, [other.name for other in neighbours.candidates_for(name)], n=1, cutoff=0.9)
     if alike:
         return Violation(
             f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}", settings=(whole_name(name),)
@@ -152,7 +164,7 @@ def _judge_missing_object(
     is_named_after_workload = re.fullmatch(rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name)
     if kind == CONFIG_MAP and is_named_after_workload:
         return Violation(f"{workload} needs the {kind} {name}, which is not rendered", settings=(whole_name(name),))
-    return expected
+    return None
 
 
 @chart_rule(
@@ -189,7 +201,7 @@ def _judge_address(release: ChartRelease, workload: Workload, address: Address) 
         )
     if not (service := address.found_in(release)):
         return HOLDS
-    if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
+    if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.selected_by(service):
         if release.custom:  # an operator may create its pods
             return HOLDS
         why = f"{connects}, which selects no pod"
@@ -209,11 +221,9 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     if address.found_in(release):
         return None
     # An operator may create it, if it is named after a custom resource, or if one names it.
-    if any(address.service.startswith(resource.name) for resource in release.foreign if resource.name):
+    if address.service.startswith(release.foreign_names) or address.service in release.names_within_custom:
         return None
-    if any(f"'name': '{address.service}'" in str(resource.spec) for resource in release.custom):
-        return None
-    meant = nearest_service(release, address)
+    meant = release.service_finder.nearest(address)
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)
     is_surely_an_address = address.kind or address.scheme or address.port
     return meant if is_ours and is_surely_an_address else None
@@ -237,7 +247,7 @@ def hooks(release: ChartRelease) -> ChartFindings:
             behind.object
             for address in release.addresses.get(workload, ())
             if address.kind and (service := address.found_in(release))
-            for behind in release.behind(service)
+            for behind in release.selected_by(service)
         ]
         late = [resource for resource in dict.fromkeys(needed) if resource and comes_after(resource, workload.object)]
         if late:

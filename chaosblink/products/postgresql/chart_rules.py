@@ -169,7 +169,7 @@ def candidate(release: ChartRelease) -> ChartFindings:
                 release.repair(workload, "apart"),
                 settings=("enablePodAntiAffinity",),
             )
-        if text_at(spec, "enablePDB") == "false" and not workload.selected_by("PodDisruptionBudget", "selector"):
+        if text_at(spec, "enablePDB") == "false" and not release.selecting(workload, "PodDisruptionBudget"):
             yield Violation(
                 f"{server} has no disruption budget",
                 "set `enablePDB: true`",

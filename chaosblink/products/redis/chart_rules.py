@@ -16,8 +16,9 @@ import re
 from collections.abc import Iterator
 
 from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.failover_rules import electors_of, misdirected
-from chaosblink.conformance.charts.release import Container, Value, Workload
+from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     REPLICAS,

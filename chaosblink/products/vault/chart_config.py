@@ -9,13 +9,14 @@ from outside the manifests.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import Any
 
-from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at
+from chaosblink.conformance.charts.objects import MOST_OBJECTS, list_at, mapping_at, mappings_at, text_at
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,
@@ -29,15 +30,22 @@ _LONGEST = 100_000
 """The characters of the longest configuration that is parsed."""
 
 
-@lru_cache(maxsize=64)
+@cache
+def _hcl_parser() -> Any:
+    """Return the one parser. `hcl.loads` would build its tables again for every text."""
+    from hcl.parser import HclParser
+
+    return HclParser()
+
+
+@lru_cache(maxsize=MOST_OBJECTS)
 def parse_config(content: str) -> dict[str, Any] | None:
     """Return a configuration in HCL 1 or JSON; None if it is invalid."""
-    import hcl
-
     # The library keeps only the last of two blocks with the same type, so each gets a suffix.
     content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
     with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
-        return mapping_at(hcl.loads(content))
+        is_json = content.lstrip().startswith("{")
+        return mapping_at(json.loads(content) if is_json else _hcl_parser().parse(content))
     return None
 
 

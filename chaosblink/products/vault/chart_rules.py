@@ -198,6 +198,7 @@ def quorum(release: ChartRelease) -> ChartFindings:
     settings=(_CONFIG,),
 )
 def join(release: ChartRelease) -> ChartFindings:
+    has_join_job = any(_runs_raft_join(workload) for workload in release.workloads if workload.is_job)
     for server, undecided in vault_servers(release):
         workload = server.workload
         kind, settings = storage_of(server)
@@ -205,7 +206,8 @@ def join(release: ChartRelease) -> ChartFindings:
             yield undecided
         elif kind == "raft" and workload.replicas > 1:
             values = release.repair(workload, "raft")
-            yield Violation(why, values=values) if (why := _why_join_fails(release, server)) else HOLDS
+            why = _why_join_fails(release, server, is_scripted=has_join_job or _runs_raft_join(workload))
+            yield Violation(why, values=values) if why else HOLDS
             node_id = text_at(settings, "node_id")
             has_placeholder = re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id))  # such as HOSTNAME
             if node_id and not has_placeholder and _is_as_written(server):
@@ -218,8 +220,12 @@ def join(release: ChartRelease) -> ChartFindings:
             yield from _check_cluster_address(release, server)
 
 
-def _why_join_fails(release: ChartRelease, server: Container) -> str:
-    """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
+def _runs_raft_join(workload: Workload) -> bool:
+    return any("raft join" in container.everything for container in workload.containers)
+
+
+def _why_join_fails(release: ChartRelease, server: Container, is_scripted: bool) -> str:
+    """Return why a server's `retry_join` does not lead to its leader; empty if it may. A script can replace it."""
     workload = server.workload
     _, settings = storage_of(server)
     joins = blocks_under(settings, "retry_join")
@@ -228,9 +234,6 @@ def _why_join_fails(release: ChartRelease, server: Container) -> str:
     urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
     hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
     if not hosts:
-        jobs_and_servers = [other for other in release.workloads if other.is_job or other is workload]
-        containers = [container for other in jobs_and_servers for container in other.containers]
-        is_scripted = any("raft join" in container.everything for container in containers)
         return "" if is_scripted else f"{server} has no `retry_join`, so each server must be joined by hand"
     if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):  # a single pod, as in vault-0.vault-internal
         return f"the `retry_join` of {server} names only one server, which may be down"
@@ -341,7 +344,7 @@ def service(release: ChartRelease) -> ChartFindings:
         str(resource.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for resource in release.every(kind)
     )
     for server, undecided in vault_servers(release):
-        for resource in (each for each in release.every("Service") if server.workload in release.behind(each)):
+        for resource in release.selecting(server.workload, "Service"):
             selector = texts_at(resource.spec, "selector")
             label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
             if not label:
@@ -381,7 +384,7 @@ def injector(release: ChartRelease) -> ChartFindings:
         resource = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
         if not resource or not re.match("vault|openbao", text_at(hook, "name")):
             continue
-        for workload in release.behind(resource):
+        for workload in release.selected_by(resource):
             policy = text_at(hook, "failurePolicy") or "Fail"
             why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
             yield Violation(why, values=release.repair(workload, "vault-injector")) if workload.replicas == 1 else HOLDS
